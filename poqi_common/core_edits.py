@@ -22,8 +22,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from functools import cache
 from importlib import import_module
 from importlib.resources import files
-from itertools import chain
-from operator import is_
+from itertools import chain, compress
+from operator import is_not
 from pathlib import Path
 from types import FunctionType, ModuleType
 from typing import TypedDict
@@ -36,6 +36,7 @@ from poqi_common.syntax_digests import (
     digest_text,
     outline_module,
 )
+from poqi_common.watching_members import unwatched_member
 from poqi_common.words import first_of
 
 DIGESTS_FILE = "shipped_core.json"
@@ -152,12 +153,17 @@ class _Comparison:
                 parts = self._find_edited_parts(module, shipped[file])
                 edits.update(f"{file}:{part}" if part else file for part in parts)
         self.edits = tuple(sorted(edits))
-        self._contents = self._read_contents()
+        self._contents = list(map(unwatched_member, self._read_contents()))
 
     def is_current(self) -> bool:
         """Return whether the core still consists of the same objects."""
         contents = self._read_contents()
-        return len(contents) == len(self._contents) and all(map(is_, contents, self._contents))
+        if len(contents) != len(self._contents):
+            return False
+        changed = compress(
+            zip(contents, self._contents, strict=True), map(is_not, contents, self._contents)
+        )
+        return all(unwatched_member(now) is before for now, before in changed)
 
     def _read_contents(self) -> list[object]:
         # The referents of a function are its code and defaults; those of a record, its fields.

@@ -22,6 +22,7 @@ from typing import TypeAlias
 
 from poqi_common import source
 from poqi_common.source import UnsupportedError, is_of_python, is_record
+from poqi_common.watching_members import members_of
 
 Name: TypeAlias = tuple[str, str]
 """The name of a module, and a qualified name in it."""
@@ -168,7 +169,7 @@ class Fingerprint:
             yield name[0].lstrip("_"), name[1]
             return
         yield name, cls.__bases__, _refusal_of(cls)
-        members = vars(cls).copy()
+        members = members_of(cls)
         if issubclass(cls, Enum):
             yield tuple(cls.__members__.items())
             members = {key: member for key, member in members.items() if key not in cls.__members__}

@@ -20,6 +20,8 @@ from importlib.machinery import ModuleSpec
 from pathlib import Path
 from typing import Generic, TypeAlias, cast
 
+from poqi_common.watching_members import members_of
+
 Definition: TypeAlias = ast.FunctionDef | ast.Lambda
 
 ANNOTATION_METHODS = "__annotate__", "__annotate_func__"
@@ -171,8 +173,7 @@ def check_plain(cls: type, *allowed: str) -> None:
     for base in cls.__mro__:
         if base in (object, tuple, Enum, Generic):
             continue
-        # A copy, as Python adds members when another thread pickles a record or asks for its hints.
-        for name, member in vars(base).copy().items():
+        for name, member in members_of(base).items():
             is_special = name.startswith("__") or name in ("_replace", "_make")
             is_method = callable(member) or hasattr(member, "__get__")
             is_slot = isinstance(member, types.GetSetDescriptorType)

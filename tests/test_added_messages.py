@@ -19,15 +19,6 @@ SAMPLE = "metadata=OPTIONAL)\n"
 NUDGE = "@dataclass(frozen=True, slots=True)\nclass Nudge:\n"
 SMALL = "-n 3 -f 1 --network rounds --predictions ?AB --views 1 --property agreement --engine full"
 
-FIND_OMITTED_LIE = """
-from poqi_checker.poqi_protocol.assumptions.omitted_lies import find_omitted_lie
-from poqi_checker.poqi_protocol.planner.hidden_behaviour import list_tested_bounds
-from poqi_checker.question import Question
-from poqi_core.readings import PROFILES
-
-print(find_omitted_lie(list_tested_bounds(Question(4, 1, PROFILES["paper"], views=1))[0]))
-"""
-
 COUNT_LIES = """
 import json, sys
 from collections import Counter
@@ -62,37 +53,6 @@ def count_lies(core: Path, profile: str, network: str) -> tuple[list[str], dict[
     """Return the lies of a search, and in how many of 40 random runs each type has an effect."""
     listed, runs = json.loads(run_script(core, COUNT_LIES, profile, network))
     return listed, runs
-
-
-def add_to_proposals(folder: Path, field: str, condition: str) -> None:
-    """Give proposals a last ``field``; a validator agrees with any label under ``condition``."""
-    copy_with(folder, TYPES, ("class PrePrepare", SAMPLE, f"{SAMPLE}    {field}\n"))
-    agrees = "agrees = message.label == label_of(own)"
-    edit_file(folder, PUBLISHED, ("def on_preprepare", agrees, f"{agrees} or {condition}"))
-
-
-@pytest.mark.parametrize(
-    ("field", "condition", "reason"),
-    [
-        ("since: int | None = None", "message.since == 1", "a PrePrepare with another since"),
-        ("by: frozenset[int] = frozenset()", "bool(message.by)", "a PrePrepare with another by"),
-        (
-            'proof: "tuple[Commit, ...]" = ()',
-            "sum(type(one) is Commit for one in message.proof) > 2",
-            "liars give the field proof of PrePrepare one value only",
-        ),
-    ],
-)
-def test_a_field_that_matters_is_noticed(field, condition, reason, tmp_path: Path) -> None:
-    add_to_proposals(tmp_path, field, condition)
-    assert reason in run_script(tmp_path, FIND_OMITTED_LIE)
-
-
-def test_a_field_that_matters_gets_no_holds(tmp_path: Path) -> None:
-    add_to_proposals(tmp_path, "locked: bool = False", "message.locked")
-    (result,) = answered(tmp_path, SMALL)["results"]
-    assert result["verdict"] == "undetermined"
-    assert "a PrePrepare with another locked" in result["reason"]
 
 
 def test_a_field_without_a_default_or_an_effect_keeps_the_verdict(tmp_path: Path) -> None:

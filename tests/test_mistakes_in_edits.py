@@ -10,10 +10,7 @@ import pytest
 from poqi.command_line.errors import failure
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
-from poqi_checker.poqi_protocol.assumptions.quotes import may_heed_quotes
-from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.question import Question, properties_named
-from poqi_core import Config
 from poqi_core.protocols import published
 from tests.changed_cores import run_with
 from tests.checker.helpers.check_command import report
@@ -72,17 +69,3 @@ def test_a_limit_suggests_a_case_that_can_be_checked(monkeypatch) -> None:
     assert any("--abstract" in note for note in notes)
     single = report(f"{asked} {' '.join(shlex.split(option))}")
     assert (single["verdict"], single["instances"]) == ("holds", 1)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("function", "old", "new", "is_heeded"),
-    [
-        ("rewarded", "reward + EARNED", "EARNED + reward", False),
-        ("on_commit", "    final_label =", "    message.reward\n    final_label =", True),
-    ],
-)
-def test_only_a_messages_reward_adds_lies(function, old, new, is_heeded, monkeypatch) -> None:
-    edit(monkeypatch, published, function, old, new)
-    notice_edits()
-    assert may_heed_quotes(Config(3, 1)) == is_heeded

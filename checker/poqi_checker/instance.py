@@ -6,7 +6,7 @@ for one without an answer.
 
 from collections import Counter
 from collections.abc import Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TypeAlias
 
@@ -152,6 +152,8 @@ class Instance:
         chosen_evidence: an explicit list of the evidence that faulty nodes can use.  If None, the
             checker enumerates the possible evidence and takes the first ``adversary_evidence``
             pieces.
+        read_fields: the fields of messages that the rules have read, such as ``Commit.label``, and
+            that liars therefore vary.
     """
 
     config: Config
@@ -165,6 +167,7 @@ class Instance:
     losses: int = 0
     partition: Partition | None = None
     chosen_evidence: tuple[Evidence, ...] | None = None
+    read_fields: frozenset[str] = field(default=frozenset(), repr=False)
 
     @cached_property
     def honest(self) -> tuple[int, ...]:

@@ -18,8 +18,7 @@ NO_PROOF = "the proof does not cover these rules, so no property can hold"
 
 @pytest.fixture(autouse=True)
 def symmetric_rules(monkeypatch) -> None:
-    for premise in "compares_labels", "ignores_quotes":
-        monkeypatch.setattr(notes, premise, lambda config: True)
+    monkeypatch.setattr(notes, "compares_labels", lambda config: True)
 
 
 def undetermined(name: str, **fields) -> PropertyResult:

@@ -12,6 +12,7 @@ import pytest
 from poqi_checker.instance import Instance, parse_patterns
 from poqi_checker.poqi_protocol.adversary import byzantine
 from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
+from poqi_checker.poqi_protocol.assumptions.open_fields import QUOTED_REWARDS, list_open_fields
 from poqi_checker.question import Question
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import EvidenceMessage, LabelMessage, Prepare, Relay
@@ -65,10 +66,10 @@ def test_the_lies_are_those_that_the_types_of_messages_allow(name: str) -> None:
     assert list_lies(case) == {lie for lie in list_typed_lies(case) if has_right_author(case, lie)}
 
 
-def test_lies_have_each_quote_if_the_rules_may_heed_it(monkeypatch) -> None:
-    monkeypatch.setattr(byzantine, "may_heed_quotes", lambda _: True)
+def test_lies_have_each_quote_if_the_rules_read_it() -> None:
     (case,) = CASES["two liars"].instances()
-    typed = list_typed_lies(case, byzantine.QUOTED_REWARDS)
+    case = replace(case, read_fields=frozenset(list_open_fields(case.config)))
+    typed = list_typed_lies(case, QUOTED_REWARDS)
     assert list_lies(case) == {lie for lie in typed if has_right_author(case, lie)}
 
 

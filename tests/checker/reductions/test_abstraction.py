@@ -11,7 +11,6 @@ import pytest
 from poqi_checker.answer import answer
 from poqi_checker.budget import Budget, ExhaustedError, Limits
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.adversary import byzantine
 from poqi_checker.poqi_protocol.monolithic import (
     abstract_engine,
     abstract_scan,
@@ -62,8 +61,6 @@ def known_premises(monkeypatch) -> None:
     """Spare the tests of the premises, which would take most of the time; no edit breaks one."""
     for module in state_sets_engine, abstract_engine:
         monkeypatch.setattr(module, "may_skip_ignored", lambda _: True)
-    for module in byzantine, abstract_steps:
-        monkeypatch.setattr(module, "may_heed_quotes", lambda _: False)
     for module in abstract_scan, edited_lines:  # An edit in memory is scanned in any case.
         monkeypatch.setattr(module, "edited_rules", lambda: ())
 
@@ -106,19 +103,19 @@ def test_a_small_case_keeps_its_records() -> None:
 
 
 @pytest.mark.slow
-def test_quoted_rewards_add_transitions_only_if_the_rules_may_heed_them(monkeypatch) -> None:
+def test_quoted_rewards_add_transitions_only_if_the_rules_read_them() -> None:
     case = case_of("?AA,?AA", replace(PAPER, timeout="vote"), fault=BYZANTINE, adversary_labels=1)
 
-    def count_transitions() -> int:
+    def count_transitions(case) -> int:
         attempts = list_attempts([case], FIELDS, WITHOUT_REWARDS)
         while True:
             with suppress(OutdatedError):
                 summarise(search := next(attempts), case, Budget())
                 return search.transitions
 
-    without_quotes = count_transitions()
-    monkeypatch.setattr(abstract_steps, "may_heed_quotes", lambda _: True)
-    assert count_transitions() > without_quotes
+    # No liar is varied by the name of another type, so only honest quotes make the difference.
+    read = replace(case, read_fields=frozenset({"Ruling.reward"}))
+    assert count_transitions(read) > count_transitions(case)
 
 
 @pytest.mark.slow
@@ -173,7 +170,9 @@ def test_a_pool_that_grows_outdates_the_steps_that_have_read_it(monkeypatch) -> 
         "node.emit(node.state.heard)\n    if False",
     )
     case = case_of("AAA", replace(PAPER, timeout="vote"), faults=1, fault=NONE)
-    rules = AbstractRules(case.run("rounds", ()), ["heard"])
+    rules = AbstractRules(
+        case.run("rounds", ()), abstract_steps.AbstractSteps(case.config, ["heard"])
+    )
     first, second, timer = map(rules.events.number, (Sample(0, 0), Sample(0, 1), TimeOut(0)))
     start = rules.start[1].state
     begun = rules.effect(start, first).state

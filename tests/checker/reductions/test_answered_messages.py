@@ -180,7 +180,7 @@ def test_a_broadcast_goes_on_after_a_message_that_is_only_answered(engine, monke
 @pytest.mark.slow
 def test_only_a_method_that_skips_ignored_messages_names_that_premise(monkeypatch) -> None:
     harmless(monkeypatch)
-    for premise in "ignored_events_have_no_effect", "ignores_impostors", "may_heed_quotes":
+    for premise in "ignored_events_have_no_effect", "ignores_impostors":
         monkeypatch.setattr(trust, premise, lambda _: True)
     question = small("agreement", network="rounds")
     for method in CheckMethod.STATE_SETS, CheckMethod.FULL, CheckMethod.REDUCED:

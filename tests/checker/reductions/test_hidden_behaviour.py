@@ -342,16 +342,6 @@ def test_a_harmless_edit_passes(name, monkeypatch) -> None:
 
 @pytest.mark.slow  # Tests edited rules.
 @few_steps
-def test_the_scope_names_the_rewards_that_liars_quote(monkeypatch) -> None:
-    question = asked()
-    assert "rewards" not in describe_scope(Scope("paper", question))
-    decide_if(monkeypatch, "getattr(message, 'x', None) and message.reward == 7")
-    notice_edits()
-    assert "quoted rewards 0, 1 and 1000" in describe_scope(Scope("paper", question))
-
-
-@pytest.mark.slow  # Tests edited rules.
-@few_steps
 def test_a_label_beyond_all_predictions_breaks_the_symmetry_and_not_its_test(monkeypatch) -> None:
     edit(monkeypatch, published, "_decide", "(state.sample, label,", "(state.sample, label + 1,")
     notice_edits()

@@ -13,7 +13,7 @@ import pytest
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
-from poqi_checker.poqi_protocol.assumptions.quotes import may_heed_quotes
+from poqi_checker.poqi_protocol.compositional.named_fields import find_named_field
 from poqi_checker.poqi_protocol.monolithic.abstract_steps import AbstractSteps
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.vacuity import by_bounds
@@ -122,11 +122,11 @@ def test_signed_messages_are_seen_if_only_one_property_reads_them() -> None:
 
 
 @pytest.mark.slow  # Tests edited rules.
-def test_liars_vary_a_quote_that_only_one_of_the_edits_reads(monkeypatch) -> None:
+def test_a_quote_is_found_that_only_one_of_the_edits_reads(monkeypatch) -> None:
     harmless(monkeypatch)
     before_counting(monkeypatch, "commit", "if message.reward == 77:\n    _decide(node, 0)")
     notice_edits()
-    assert may_heed_quotes(asked().config)
+    assert find_named_field(asked().config) == "Commit.reward"
 
 
 # Nodes

@@ -1,14 +1,9 @@
 """Each shortcut asks every premise that it needs, and the tests of the premises notice edits."""
 
-from dataclasses import replace
-
 import pytest
 
 from poqi_checker.budget import Budget
 from poqi_checker.poqi_protocol.adversary import byzantine
-from poqi_checker.poqi_protocol.assumptions import symmetry
-from poqi_checker.poqi_protocol.assumptions.quotes import may_heed_quotes
-from poqi_checker.poqi_protocol.assumptions.sampling import unchanged
 from poqi_checker.poqi_protocol.compositional import conditions
 from poqi_checker.poqi_protocol.monolithic import engine, ordered_search, premises
 from poqi_checker.poqi_protocol.monolithic.ordered_search import OrderedSearch
@@ -32,8 +27,6 @@ CONFIG = Config(4, 1, PAPER, 1)
 
 MET = {
     "ignores_impostors": True,
-    "ignores_quotes": True,
-    "may_heed_quotes": False,
     "compares_labels": True,
     "heeds_other_views": False,
     "views_are_independent": True,
@@ -82,8 +75,8 @@ def lies() -> int:
     return len({*byzantine.label_messages(*asked(case="AAA?", views=1).instances())})
 
 
-OF_VIEWS = "ignores_quotes compares_labels views_are_independent meets_premises heeds_other_views"
-OF_VOTES = "ignores_impostors may_heed_quotes lets_votes_wait"
+OF_VIEWS = "compares_labels views_are_independent meets_premises heeds_other_views"
+OF_VOTES = "ignores_impostors lets_votes_wait"
 
 
 @pytest.mark.parametrize("broken", ["ignores_impostors", *OF_VIEWS.split()])
@@ -99,7 +92,7 @@ def test_no_method_goes_by_views_without_a_premise(broken, monkeypatch) -> None:
     [
         *((skipped_by_reduced, name) for name in [*OF_VOTES.split(), "counts_signers"]),
         (ordered_states, "lets_votes_wait"),
-        *((lies, name) for name in ("ignores_impostors", "may_heed_quotes", "heeds_other_views")),
+        *((lies, name) for name in ("ignores_impostors", "heeds_other_views")),
     ],
 )
 def test_a_shortcut_steps_aside_without_its_premise(shortcut, broken, monkeypatch) -> None:
@@ -107,16 +100,6 @@ def test_a_shortcut_steps_aside_without_its_premise(shortcut, broken, monkeypatc
     usual = shortcut()
     only_fails(monkeypatch, broken)
     assert shortcut() != usual
-
-
-def test_a_failure_that_neither_single_test_repeats_counts_against_both(monkeypatch) -> None:
-    def is_alike(config, change, *, names):
-        return change is unchanged or not names
-
-    monkeypatch.setattr(symmetry, "is_alike", is_alike)
-    config = replace(CONFIG, nodes=5)
-    for test in symmetry.ignores_quotes, symmetry.compares_labels:
-        assert not test.__wrapped__.__wrapped__(config)
 
 
 @pytest.mark.slow
@@ -132,19 +115,7 @@ def test_a_failure_that_neither_single_test_repeats_counts_against_both(monkeypa
 def test_rules_that_heed_a_quote_do_not_go_by_views(kind, condition, monkeypatch) -> None:
     before_counting(monkeypatch, kind, f"if {condition}:\n    return _decide(node, 0)")
     notice_edits()
-    assert "quote" in conditions.obstacle_in_rules(CONFIG)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("read", "varies"),
-    [("message.reward", True), ("message.label", True), ("node.reward + node.label", False)],
-)
-def test_liars_vary_a_quote_that_only_a_rare_state_reads(read, varies, monkeypatch) -> None:
-    before_counting(monkeypatch, "commit", f"if node.state.view == 99 and {read}:\n    return None")
-    notice_edits()
-    assert symmetry.ignores_quotes(CONFIG)
-    assert may_heed_quotes(CONFIG) == varies
+    assert f"reads {kind.title().replace('_', '')}." in conditions.obstacle_in_rules(CONFIG)
 
 
 MORE_THAN_A_COUNT = [

@@ -137,7 +137,6 @@ def test_the_cause_of_an_obstacle_counts_and_not_its_words(reason, is_shown, mon
 
 PREMISES = (
     "ignores_impostors",
-    "ignores_quotes",
     "compares_labels",
     "views_are_independent",
     "meets_premises",

@@ -51,7 +51,6 @@ def checks(monkeypatch, capsys) -> list:
     # A real search has already tested these premises of the rules, which takes seconds.
     for premise in "ignored_events_have_no_effect", "compares_labels", "ignores_impostors":
         monkeypatch.setattr(trust, premise, lambda _: True)
-    monkeypatch.setattr(trust, "may_heed_quotes", lambda _: False)
     monkeypatch.setattr(trust, "rests_on_views", lambda *_: False)
     handler = signal.getsignal(signal.SIGINT)
     yield calls

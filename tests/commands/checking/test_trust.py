@@ -30,7 +30,6 @@ PREMISES = "ignored_events_have_no_effect", "compares_labels", "can_postpone_vot
 def _without_tests_of_the_rules(monkeypatch) -> None:
     for name in *PREMISES, "ignores_impostors":
         monkeypatch.setattr(trust, name, lambda _: True)
-    monkeypatch.setattr(trust, "may_heed_quotes", lambda _: False)
     monkeypatch.setattr(Scope, "assumes_agreement", False)
     monkeypatch.setattr(scope_text, "only_tested_of_the_code", lambda _: Premise("the code"))
     monkeypatch.setattr(scope_text, "proved_of_the_code", lambda _: "its steps")
@@ -87,7 +86,7 @@ def test_the_ordered_search_says_which_lies_it_leaves_out() -> None:
 def test_a_shortcut_that_the_rules_forbid_is_not_trusted(monkeypatch) -> None:
     for name in PREMISES:
         monkeypatch.setattr(trust, name, lambda _: False)
-    monkeypatch.setattr(trust, "may_heed_quotes", lambda _: True)
+    monkeypatch.setattr(trust, "edited_rules", lambda _: ("protocols/published.py",))
     scope = held(CheckMethod.REDUCED, engine="reduced")
     assert only_tested(scope) == ["forged senders are ignored"]
 

@@ -15,6 +15,7 @@ from poqi_checker.poqi_protocol.adversary.evidence import EvidenceForms
 from poqi_checker.poqi_protocol.adversary.inputs import Inputs
 from poqi_checker.poqi_protocol.adversary.phases import Adversary, Timing
 from poqi_checker.poqi_protocol.assumptions.added_messages import ADDED_IN_BALLOTS, vote_of
+from poqi_checker.poqi_protocol.assumptions.open_fields import draw_variant
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import (
     EVIDENCE_MESSAGES,
@@ -226,7 +227,7 @@ class BallotAdversary(Adversary):
             *(vote for vote in self._votes(known, plan, state) if self._reaches(state, vote)),
         ):
             if allowed is None or getattr(message, "evidence", None) in (None, *allowed):
-                yield Received(author(message), message)
+                yield Received(author(message), draw_variant(message, self.random))
 
     def _reaches(self, state: NodeState, message: Message) -> bool:
         return self.arrival(state, message) is Timing.NOW

@@ -14,6 +14,7 @@ from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.adversary.byzantine import BroadcastAdversary
 from poqi_checker.poqi_protocol.adversary.inputs import OTHER, Inputs
 from poqi_checker.poqi_protocol.adversary.phases import Adversary
+from poqi_checker.poqi_protocol.assumptions.open_fields import draw_variant
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import Relay, SignedPrediction
 from poqi_core.messages.prediction import labels_of
@@ -67,7 +68,8 @@ class RelayAdversary(Adversary):
                         (*chain, *absent),
                     )
                 ):
-                    yield Received(sender, Relay(sender, prediction, signers))
+                    relay = Relay(sender, prediction, signers)
+                    yield Received(sender, draw_variant(relay, self.random))
 
     def _draw_releases(self, sample: int) -> Iterator[_Release]:
         """Yield up to three rounds of releases, each by some liars with one label."""

@@ -25,6 +25,7 @@ from poqi_checker.poqi_protocol.assumptions.added_messages import (
     message_of,
     vote_of,
 )
+from poqi_checker.poqi_protocol.assumptions.open_fields import draw_variant
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_content import (
     MessageContent,
@@ -182,6 +183,7 @@ class Forger:
             return None
         if not isinstance(message, PASSED_ON):
             sender = author(message)
+        message = draw_variant(message, self._random)
         return Received(sender, message) if sender in self._instance.byzantine else None
 
     def _label(self, receiver: NodeState) -> Label:

@@ -16,6 +16,7 @@ from poqi_checker.poqi_protocol.adversary.byzantine import views_to_misuse
 from poqi_checker.poqi_protocol.adversary.inputs import Inputs
 from poqi_checker.poqi_protocol.adversary.phases import Adversary, Timing
 from poqi_checker.poqi_protocol.assumptions.added_messages import ADDED_IN_VIEWS, message_of
+from poqi_checker.poqi_protocol.assumptions.open_fields import draw_variant
 from poqi_checker.poqi_protocol.assumptions.other_views import proposal_for
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_content import MessageContent, is_from_primary, number_of_labels
@@ -135,7 +136,8 @@ class ViewAdversary(Adversary):
             if all(label < self.instance.labels for label in content.labels):
                 for liar in self.liars:
                     if liar == primary or not is_from_primary(content.form):
-                        yield Received(liar, message_of(content, liar, *about))
+                        lie = message_of(content, liar, *about)
+                        yield Received(liar, draw_variant(lie, self.random))
             if content.form is ViewChange:
                 yield from self._provocations(state)
 

@@ -40,7 +40,7 @@ def ignores_impostors(config: Config) -> bool:
             if isinstance(event, Received) and (content := content_of(event.message)) is not None:
                 sender, sample = random.choice(walk.peers), config.named(state.sample)
                 for false in impostures(content, sender, walk.config, state.view, sample):
-                    if has_effect(state, *step(walk.config, state, false)):
+                    if has_effect(state, *step(walk.config, state, walk.vary(false))):
                         return False
             walk.state, _ = step(walk.config, state, event)
         return True

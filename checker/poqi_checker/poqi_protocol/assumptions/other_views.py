@@ -8,6 +8,7 @@ from dataclasses import replace
 from functools import lru_cache
 from itertools import product
 
+from poqi_checker.field_watch import unwatched
 from poqi_checker.poqi_protocol.assumptions.added_messages import message_of
 from poqi_checker.poqi_protocol.assumptions.tested_step import step
 from poqi_checker.poqi_protocol.results.cache import until_edited
@@ -37,6 +38,7 @@ def move_to_view(config: Config, lie: Received, view: int) -> Received:
 
 @until_edited
 @lru_cache
+@unwatched()
 def heeds_other_views(config: Config) -> bool:
     """Return whether a proposal of an earlier or a later view has an effect on a validator."""
     if config.uses_evidence:

@@ -12,10 +12,9 @@ the names of labels.  A test that has passed is remembered on disk until the sou
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import fields, is_dataclass, replace
-from functools import lru_cache
 from itertools import cycle
 from random import Random
-from typing import TypeAlias, TypeVar
+from typing import TypeVar
 
 from poqi_checker.poqi_protocol.assumptions.added_messages import (
     VOTES,
@@ -23,9 +22,9 @@ from poqi_checker.poqi_protocol.assumptions.added_messages import (
     message_of,
     vote_of,
 )
+from poqi_checker.poqi_protocol.assumptions.open_fields import draw_variant
 from poqi_checker.poqi_protocol.assumptions.other_views import move_to_view, proposal_for
 from poqi_checker.poqi_protocol.assumptions.tested_step import step
-from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_core.config import Config
 from poqi_core.messages.events import (
     BallotCollectionClosed,
@@ -98,6 +97,8 @@ class Walk(ABC):
         self.happened = 0
         self._labels = [random.randrange(LABELS) for _ in range(config.samples or 1)]
         self._drawn: dict[tuple[int, ...], int] = {}
+        # A generator of their own, so that an added field changes no other draw.
+        self._for_open_fields = Random(repr((self.node, view, self._labels)))
 
     @property
     def own(self) -> Label:
@@ -118,7 +119,11 @@ class Walk(ABC):
                 following = self._next_events()
             for event in following:
                 self.happened += 1
-                yield event
+                yield self.vary(event) if isinstance(event, Received) else event
+
+    def vary(self, lie: Received) -> Received:
+        """Return ``lie`` with drawn values for the open fields that a search may vary."""
+        return Received(lie.sender, draw_variant(lie.message, self._for_open_fields, LABELS))
 
     def move_to(self, state: NodeState) -> None:
         """Go on from ``state``, which may be another node's, with the label that it has."""
@@ -130,7 +135,7 @@ class Walk(ABC):
     def draw_messages(self) -> list[Received]:
         """Return messages of most types that the node could get now."""
         drawn = (next(self._next_events(), None) for _ in range(_BURSTS_OF_ALL_TYPES))
-        return [event for event in drawn if isinstance(event, Received)]
+        return [self.vary(event) for event in drawn if isinstance(event, Received)]
 
     def _sample(self, index: int) -> Sample:
         """Return the event in which the node's model classifies sample ``index``."""
@@ -222,14 +227,14 @@ class WalkInViews(Walk):
             ]
         views = [view + 1, view + 1, self._other_view(), max(0, view - 1)]
         moved = [move_to_view(self.config, one, self._random.choice(views)) for one in messages]
-        return messages + [one for one in moved if one.sender != self.node]
+        return [self.vary(one) for one in (*messages, *moved) if one.sender != self.node]
 
     def elsewhere(self) -> Event:
         """Return a message for a view other than the node's current one."""
         view = self._other_view()
         sender = self._random.choice(self.peers or [self.node])
         about = self.config.primary(view), view, self.config.named(self.state.sample)
-        return Received(sender, message_of(self._kind(), sender, *about))
+        return self.vary(Received(sender, message_of(self._kind(), sender, *about)))
 
     def _other_view(self) -> int:
         """Draw the previous view, the next one, or the next one that has the current primary."""
@@ -291,7 +296,7 @@ class WalkInBallots(Walk):
         sender, form = self._random.choice(self.peers or [self.node]), self._random.choice(_ACCEPT)
         said = self._message(form, sender, ballot, self._evidence(sample), None)
         assert said is not None
-        return Received(sender, said)
+        return self.vary(Received(sender, said))
 
     def _message(
         self,
@@ -377,7 +382,7 @@ class WalkInRounds(Walk):
         """Return a message about the node's next sample."""
         sender = self._random.choice(self.peers or [self.node])
         prediction = SignedPrediction(sender, self.state.sample + 1, 0)
-        return Received(sender, Relay(sender, prediction, 1 << sender))
+        return self.vary(Received(sender, Relay(sender, prediction, 1 << sender)))
 
 
 def passes_on_random_walks(config: Config, trial: Callable[[Walk, Random], bool]) -> bool:
@@ -410,34 +415,6 @@ def walk_of(config: Config, random: Random) -> Walk:
 
 Thing = TypeVar("Thing")
 
-ChangeOfEvent: TypeAlias = Callable[[Event, Random], Event]
-"""A function that changes an irrelevant part of an event, such as the reward in a message."""
-
-
-def unchanged(event: Event, random: Random) -> Event:
-    """Return ``event`` itself: a :data:`ChangeOfEvent` that changes nothing."""
-    return event
-
-
-@until_edited
-@lru_cache
-def is_alike(config: Config, change: ChangeOfEvent, *, names: bool) -> bool:
-    """Return whether applying ``change`` to a node's events leaves its behaviour unchanged.
-
-    The node gets random events, and a copy gets the changed ones.  If ``names`` is True, the copy's
-    labels are also permuted, and its outputs must match up to that permutation.
-    """
-
-    def trial(walk: Walk, random: Random) -> bool:
-        others = random.sample(range(LABELS), LABELS) if names else range(LABELS)
-
-        def event_of(event: Event) -> Event:
-            return change(renamed(event, others), random)
-
-        return does_the_same(walk, event_of, lambda output: renamed(output, others))
-
-    return passes_on_random_walks(config, trial)
-
 
 def does_the_same(
     walk: Walk, event_of: Callable[[Event], Event], output_of: Callable[[Output], Output]
@@ -451,12 +428,12 @@ def does_the_same(
     for event in walk.events():
         walk.state, outputs = step(walk.config, walk.state, event)
         copy, said = step(walk.config, copy, event_of(event))
-        if list(map(without_quote, map(output_of, outputs))) != list(map(without_quote, said)):
+        if list(map(_without_quote, map(output_of, outputs))) != list(map(_without_quote, said)):
             return False
     return True
 
 
-def without_quote(output: Output) -> Output:
+def _without_quote(output: Output) -> Output:
     """Return ``output`` with the reward stripped from its message, if it sends one."""
     return (
         replace(output, message=without_reward(output.message))

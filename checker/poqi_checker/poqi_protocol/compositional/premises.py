@@ -18,8 +18,10 @@ from itertools import chain, product
 from typing import NamedTuple
 
 from poqi_checker.budget import check_budget
+from poqi_checker.field_watch import FieldReadError, watching_fields
 from poqi_checker.poqi_protocol.assumptions.added_messages import contents, message_of
 from poqi_checker.poqi_protocol.assumptions.answers import ONLY_ANSWERS
+from poqi_checker.poqi_protocol.assumptions.open_fields import list_watched_fields
 from poqi_checker.poqi_protocol.assumptions.sampling import LABELS
 from poqi_checker.poqi_protocol.compositional.node import (
     Leave,
@@ -78,11 +80,20 @@ def meets_premises(config: Config) -> bool:
 @lru_cache
 def broken_premise(config: Config) -> str | None:
     """Return what the code does that the ``composed`` engine rules out; None if nothing."""
+    watched = [field.watched() for field in list_watched_fields(config).values()]
     try:
-        _Check(_within_bounds(config)).every_kind_of_view()
+        with watching_fields(watched):
+            _Check(_within_bounds(config), is_watched=bool(watched)).every_kind_of_view()
     except (NoAutomatonError, _BrokenPremiseError) as error:
         return str(error)
+    except FieldReadError as read:
+        return describe_read(read.field)
     return None
+
+
+def describe_read(field: str) -> str:
+    """Say that the rules read an open ``field``, of which the automata know only one value."""
+    return f"a node reads {field}"
 
 
 def _within_bounds(config: Config) -> Config:
@@ -118,9 +129,10 @@ def _kind(config: Config, state: NodeState) -> Hashable:
 class _Check:
     """The check of one configuration; its methods raise :class:`_BrokenPremiseError`."""
 
-    def __init__(self, config: Config) -> None:
+    def __init__(self, config: Config, *, is_watched: bool) -> None:
         self._config = config
         self._contents = tuple(contents(LABELS))
+        self._is_watched = is_watched
         # With other readings the rewards depend on the path, and no search by views reads them.
         self._fixes_rewards = config.readings.reward_when == "decided"
         self._roles: dict[tuple[bool, bool, Label], Role] = {}
@@ -240,7 +252,14 @@ class _Check:
                     inside[edge.target] == walked.state,
                     "the state of a node in a later view depends on the order of its messages",
                 )
+        self._read_ignored(start, inside.values())
         return inside
+
+    def _read_ignored(self, start: NodeState, states: Iterable[NodeState]) -> None:
+        """Let the watch see each message in each state; only some of them are transitions."""
+        firsts = [burst[0] for burst in self._bursts(start, start.view) if burst]
+        for state, event in product(states, firsts) if self._is_watched else ():
+            step(self._config, state, event)
 
     def _events(
         self, start: NodeState, label: Label, path: Sequence[ViewEvent], last: Sequence[ViewEvent]

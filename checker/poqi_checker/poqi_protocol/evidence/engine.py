@@ -87,7 +87,7 @@ class EvidenceEngine:
     """
 
     def __init__(self) -> None:
-        self._known: dict[tuple[int, ...], Finding] = {}
+        self._known: dict[tuple[tuple[int, ...], frozenset[str]], Finding] = {}
         self._holding: dict[tuple[Instance, tuple[Property, ...]], dict[str, Status]] = {}
 
     def copy(self) -> "EvidenceEngine":
@@ -118,15 +118,16 @@ class EvidenceEngine:
         for placement in dict.fromkeys(
             _as_sample_0(instance, sample) for sample in range(explored)
         ):
-            if placement not in self._known:
+            key = placement, instance.read_fields
+            if key not in self._known:
                 part = _explore_agreement(question, instance, placement, budget)
                 states += part.states
                 transitions += part.transitions
                 (finding,) = part.findings.values()
                 if finding is Status.UNFINISHED:
                     return _unfinished(asked, states, transitions)
-                self._known[placement] = finding
-            if self._known[placement] not in (Status.HOLDS, Status.VACUOUS):
+                self._known[key] = finding
+            if self._known[key] not in (Status.HOLDS, Status.VACUOUS):
                 return SearchResult({}, states, transitions)
         alike = _with_nodes_sorted(instance), tuple(asked)
         if alike not in self._holding:

@@ -14,9 +14,8 @@ from operator import itemgetter
 
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.assumptions.omitted_lies import find_omitted_lie
-from poqi_checker.poqi_protocol.assumptions.quotes import may_heed_quotes
 from poqi_checker.poqi_protocol.assumptions.scores import find_use_of_scores
-from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels, ignores_quotes
+from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
 from poqi_checker.poqi_protocol.assumptions.tested_step import ConfigWithStep
 from poqi_checker.poqi_protocol.monolithic.abstract_sample import HAS_LEFT, AnySampleSteps
 from poqi_checker.poqi_protocol.monolithic.abstract_scan import UnsupportedError
@@ -84,14 +83,7 @@ def find_later_use_of_scores(bounds: Instance) -> str | None:
 
 def find_later_omitted_lie(bounds: Instance) -> str | None:
     """Say which lie matters in some sample though no search sends it; None if none is found."""
-
-    def test(opaque: Instance) -> str | None:
-        is_left_out = bounds.byzantine and not may_heed_quotes(bounds.config)
-        if is_left_out and not ignores_quotes(opaque.config):
-            return "a node heeds what a lie quotes, but liars do not vary that"
-        return find_omitted_lie(opaque)
-
-    return _in_any_sample(test, bounds)
+    return _in_any_sample(find_omitted_lie, bounds)
 
 
 def find_later_use_of_labels(bounds: Instance) -> str | None:

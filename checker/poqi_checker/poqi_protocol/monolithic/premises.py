@@ -12,20 +12,15 @@ from collections import Counter
 from collections.abc import Hashable, Iterable
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial
 from random import Random
 
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.assumptions.authors import ignores_impostors
 from poqi_checker.poqi_protocol.assumptions.node_steps import list_node_steps, list_tested_configs
-from poqi_checker.poqi_protocol.assumptions.quotes import may_heed_quotes
 from poqi_checker.poqi_protocol.assumptions.sampling import (
-    ChangeOfEvent,
     Walk,
     passes_on_random_walks,
-    unchanged,
 )
-from poqi_checker.poqi_protocol.assumptions.symmetry import requoted
 from poqi_checker.poqi_protocol.monolithic.signers import anonymous_message, anonymous_output
 from poqi_checker.poqi_protocol.monolithic.system import (
     HonestMessage,
@@ -54,9 +49,8 @@ def may_skip_ignored(config: Config) -> bool:
 @cached_on_disk
 def ignored_events_have_no_effect(config: Config) -> bool:
     """Test on random runs whether a node that has ignored an event ignores its repeats, too."""
-    trial = partial(_ignores_repeated_events, requoted if _varies_quotes(config) else unchanged)
     config = replace(config, proofs=0)
-    if not passes_on_random_walks(config, trial):
+    if not passes_on_random_walks(config, _ignores_repeated_events):
         return False
     is_edited = bool(edited_rules(config.readings.agree_on))
     return not is_edited or all(map(_skips_no_lie_in_rare_states, list_tested_configs(config)))
@@ -85,11 +79,7 @@ def _build_system(config: Config) -> PoqiSystem:
     return PoqiSystem(Instance(config, predicted, _EVER, ballots=_EVER))
 
 
-def _varies_quotes(config: Config) -> bool:
-    return not config.uses_evidence and may_heed_quotes(config)
-
-
-def _ignores_repeated_events(as_lie: ChangeOfEvent, walk: Walk, random: Random) -> bool:
+def _ignores_repeated_events(walk: Walk, random: Random) -> bool:
     node, system = walk.node, _build_system(walk.config)
     ignored: list[tuple[Hashable, PossibleEvent]] = []
     """The events that the node must ignore, as ``(stage, event)`` pairs.
@@ -107,11 +97,11 @@ def _ignores_repeated_events(as_lie: ChangeOfEvent, walk: Walk, random: Random) 
         if again and counts(random.choice(again)):
             return False
         # Searches skip messages for other views, ballots and samples, so these must have no effect.
-        elsewhere = PossibleEvent(as_lie(walk.elsewhere(), random), None)
+        elsewhere = PossibleEvent(walk.elsewhere(), None)
         if slots is None or system.slot(elsewhere) not in slots:
             if counts(elsewhere):
                 return False
-        possible = PossibleEvent(as_lie(event, random), None)
+        possible = PossibleEvent(event, None)
         answer = system.step(node, walk.state, possible)
         if isinstance(answer, Outcome):
             if slots is not None and system.slot(possible) not in slots:
@@ -130,8 +120,8 @@ def _ignores_repeated_events(as_lie: ChangeOfEvent, walk: Walk, random: Random) 
 
 def can_postpone_votes(config: Config) -> bool:
     """Return whether a search may postpone the votes of liars."""
-    # The random votes of lets_votes_wait come from their authors, and all quote the same.
-    return not _varies_quotes(config) and ignores_impostors(config) and lets_votes_wait(config)
+    # The random votes of lets_votes_wait come from their authors.
+    return ignores_impostors(config) and lets_votes_wait(config)
 
 
 @cached_on_disk

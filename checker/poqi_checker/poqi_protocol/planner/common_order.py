@@ -12,10 +12,12 @@ from dataclasses import replace
 from typing import cast
 
 from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, bounded_by
+from poqi_checker.field_watch import FieldReadError
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.ordered_runs import up_to_ordered_violation
 from poqi_checker.poqi_protocol.planner.all_cases import occurs_in_a_random_run
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
+from poqi_checker.poqi_protocol.planner.read_fields import ReadFields
 from poqi_checker.poqi_protocol.planner.searches import with_true_symmetry
 from poqi_checker.poqi_protocol.results.check_identity import name_task
 from poqi_checker.poqi_protocol.results.saved_cases import CaseFolder
@@ -118,6 +120,8 @@ class _Sweep:
         self._finished = self._transitions = self._saved_states = 0
         self._violations: dict[str, tuple[Instance, Run]] = {}
         self._findings: dict[Property, dict[Instance, Status]] = defaultdict(dict)
+        self._places: dict[Instance, str] = {}
+        self._reads = ReadFields(question)
         budget.progress = self._tell
 
     def answer(self) -> QuestionResult:
@@ -149,40 +153,61 @@ class _Sweep:
     def _list_open(self) -> list[Property]:
         return [entry for entry in self._question.properties if entry.name not in self._violations]
 
-    @collector_paused()
     def _search(self, cases: Sequence[Instance]) -> None:
+        """Search a group, and save it; its first case has the size of the search."""
+        asked = self._list_open()
+        while True:
+            used, transitions = self._budget.used, self._transitions
+            try:
+                with self._reads.watching(cases[0]):
+                    found = self._explore(cases, asked)
+                break
+            except FieldReadError as read:
+                self._reads.take(read)
+        size = SearchSize(self._budget.used - used, self._transitions - transitions)
+        results = []
+        for case, findings in zip(cases, found, strict=True):
+            own = size if case is cases[0] else SearchSize()
+            result = InstanceResult(case, findings, frozenset(), *own, None, 0, 0)
+            results.append(self._reads.judge(case, result, asked))
+        for result in results:
+            self._take(result, asked)
+        if self._list_open():
+            self._finished += len(cases)
+        if self._folder is not None:
+            self._folder.add(name_task(self._question, {}, asked, {}), *results)
+            self._folder.write()
+
+    @collector_paused()
+    def _explore(
+        self, cases: Sequence[Instance], asked: Sequence[Property]
+    ) -> list[dict[str, Finding]]:
+        """Return the findings of each case; a violation is kept even if a limit ends the search."""
         # Lazy import: most questions need no search of all nodes.
         from poqi_checker.poqi_protocol.monolithic.ordered_search import OrderedSearch
 
-        asked, used = self._list_open(), self._budget.used
-        search = OrderedSearch(cases, asked)
+        varied = {self._reads.vary_in(case): case for case in cases}
+        search = OrderedSearch([*varied], asked)
         try:
             search.explore(self._budget)
         finally:
-            self._violations |= search.violations
+            for name, (case, run) in search.violations.items():
+                self._violations[name] = varied[case], run
             self._transitions += search.transitions
-        for entry in self._list_open():
-            self._findings[entry] |= search.list_findings(entry)
-        if self._list_open():
-            self._finished += len(cases)
-        self._save(cases, asked, SearchSize(self._budget.used - used, search.transitions))
+        statuses = {entry.name: search.list_findings(entry) for entry in self._list_open()}
+        runs = {
+            one.name: self._violations[one.name][1] for one in asked if one.name not in statuses
+        }
+        return [{name: of[case] for name, of in statuses.items()} | runs for case in varied]
 
-    def _save(self, cases: Sequence[Instance], asked: Sequence[Property], size: SearchSize) -> None:
-        """Save a finished group; its first case has the size of the search."""
-        if self._folder is None:
-            return
-        task, results = name_task(self._question, {}, asked, {}), []
-        for case in cases:
-            findings: dict[str, Finding] = {
-                entry.name: self._violations[entry.name][1]
-                if entry.name in self._violations
-                else self._findings[entry][case]
-                for entry in asked
-            }
-            own = size if case is cases[0] else SearchSize()
-            results.append(InstanceResult(case, findings, frozenset(), *own, None, 0, 0))
-        self._folder.add(task, *results)
-        self._folder.write()
+    def _take(self, result: InstanceResult, asked: Sequence[Property]) -> None:
+        self._places[result.instance] = result.met.place
+        for entry in asked:
+            finding = result.findings[entry.name]
+            if isinstance(finding, Status):
+                self._findings[entry][result.instance] = finding
+            elif finding.predicted == result.instance.predicted_by_honest:
+                self._violations[entry.name] = result.instance, finding
 
     def _recall(self, cases: Sequence[Instance]) -> bool:
         """Take the results of a group from the folder; return False if that lacks any of them."""
@@ -197,12 +222,7 @@ class _Sweep:
             self._folder.note_use(task, case)
             self._saved_states += result.states
             self._transitions += result.transitions
-            for entry in asked:
-                finding = result.findings[entry.name]
-                if isinstance(finding, Status):
-                    self._findings[entry][case] = finding
-                elif finding.predicted == case.predicted_by_honest:
-                    self._violations[entry.name] = case, finding
+            self._take(result, asked)
         if self._list_open():
             self._finished += len(cases)
         return True
@@ -216,10 +236,11 @@ class _Sweep:
         if Status.UNFINISHED in findings.values():
             reason = "the search met a deadlock that no trace in rounds can show"
             return PropertyResult(entry.name, Verdict.UNDETERMINED, method=method, reason=reason)
-        for found in findings.values():
+        for case, found in findings.items():
             if found.is_reason:
+                reason = found.explain(self._places[case])
                 return PropertyResult(
-                    entry.name, Verdict.UNDETERMINED, method=method, reason=found.value
+                    entry.name, Verdict.UNDETERMINED, method=method, reason=reason
                 )
         is_whole = self._finished == len(self._cases)
         if is_whole and Status.BEYOND not in findings.values():

@@ -22,7 +22,6 @@ _EACH_NODE_ALONE = (
 
 PREMISES: Mapping[str, Sequence[Hashable]] = {
     "ignores_impostors": _PUBLISHED,
-    "ignores_quotes": _PUBLISHED,
     "compares_labels": _PUBLISHED,
     "views_are_independent": _PUBLISHED,
     "meets_premises": _PUBLISHED,

@@ -1,0 +1,81 @@
+"""Search cases while the fields that liars do not vary are watched, and go on if rules read one.
+
+The search then begins again, and liars vary that field (:mod:`..assumptions.open_fields`).  If
+they cannot try all its values, the search can still find a violation, but nothing holds.
+"""
+
+from collections.abc import Mapping, Sequence
+from contextlib import AbstractContextManager, nullcontext
+from dataclasses import replace
+
+from poqi_checker.field_watch import FieldReadError, watching_fields
+from poqi_checker.instance import Instance
+from poqi_checker.poqi_protocol.assumptions.open_fields import OpenField, list_watched_fields
+from poqi_checker.poqi_protocol.results.verdicts import Finding, InstanceResult, Status
+from poqi_checker.question import Question
+from poqi_core.properties import Property
+
+
+class ReadFields:
+    """What the searches of some cases of ``question`` have seen the rules read."""
+
+    def __init__(self, question: Question) -> None:
+        self._open = list_watched_fields(question.config)
+        self._drops_quotes = "rewards" in question.abstract and not question.is_for_any_sample
+        self._varied: frozenset[str] = frozenset()
+        self._unexhausted: dict[str, Status] = {}
+        """The fields of which liars leave out a value that can matter, each with the reason."""
+
+    def vary_in(self, case: Instance) -> Instance:
+        """Return ``case`` with liars that vary the fields that have been read."""
+        return replace(case, read_fields=self._varied) if self._varied else case
+
+    def watching(self, case: Instance) -> AbstractContextManager[None]:
+        """Raise :class:`.FieldReadError` if the block's search of ``case`` must begin again."""
+        watched = [
+            field.watched(is_varied=name in self._varied)
+            for name, field in self._open.items()
+            if self._is_needed(field, case) and name not in self._unexhausted
+            if not (field.is_label and name in self._varied)
+        ]
+        return watching_fields(watched) if watched else nullcontext()
+
+    def _is_needed(self, field: OpenField, case: Instance) -> bool:
+        # An abstraction of the rewards also lets honest nodes quote 0, until that is read.
+        return _has_liars(case) or (self._drops_quotes and field.is_reward)
+
+    def take(self, read: FieldReadError) -> None:
+        """Let the next searches vary the field that has ended one."""
+        field = self._open[read.field]
+        if read.is_written or field.is_in_other_messages:
+            self._unexhausted[read.field] = Status.SIGNS_FIELD
+        elif read.field in self._varied:  # It has a value that its type does not list.
+            self._unexhausted[read.field] = Status.EXCEEDS_TYPE
+        elif not field.can_be_exhausted:
+            status = Status.READS_REWARD if field.is_reward else Status.READS_FIELD
+            self._unexhausted[read.field] = status
+        self._varied |= {read.field}
+
+    def judge(
+        self, case: Instance, result: InstanceResult, properties: Sequence[Property]
+    ) -> InstanceResult:
+        """Return the ``result`` of ``case``, without a ``holds`` that other values may refute."""
+        result = replace(result, instance=case)
+        if not (self._unexhausted and _has_liars(case)):
+            return result
+        name, status = next(iter(self._unexhausted.items()))
+        # A property that these predictions make vacuous is so for all lies.
+        asked = {entry.name for entry in properties if entry.premise(case.predicted_by_honest)}
+        withdrawn: Mapping[str, Finding] = {
+            one: status
+            for one, finding in result.findings.items()
+            if one in asked and finding in (Status.HOLDS, Status.VACUOUS)
+        }
+        if not withdrawn:
+            return result
+        findings = {**result.findings, **withdrawn}
+        return replace(result, findings=findings, met=result.met._replace(place=name))
+
+
+def _has_liars(case: Instance) -> bool:
+    return bool(case.byzantine) and case.fault.forges
