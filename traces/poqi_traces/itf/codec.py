@@ -255,7 +255,8 @@ def _encoded(hint: object, value: object) -> Json:
 
 
 def _record(kind: type, value: object) -> Json:
-    if type(value) is not kind:
+    is_exact = type(value) is kind  # A subclass would be read back as its base.
+    if not is_exact:
         raise _MisfitError(value)
     encoded = {}
     for name, hint in _fields(kind).items():
