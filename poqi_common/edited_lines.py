@@ -6,11 +6,11 @@ removed leaves no line, and neither does an edit outside functions, such as that
 """
 
 import sys
-from collections.abc import Callable, Container, Iterator
+from collections.abc import Callable, Container, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from types import CodeType, FrameType, FunctionType, ModuleType
-from typing import TYPE_CHECKING, NamedTuple
+from types import CodeType, FrameType, FunctionType, MappingProxyType, ModuleType
+from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 
 from poqi_common import source
 from poqi_common.core_edits import edited_rules, read_shipped_digests
@@ -29,6 +29,10 @@ class SourceLine(NamedTuple):
 
     file: str
     line: int
+
+
+Follower: TypeAlias = Callable[[FrameType, str, object], None]
+"""A function that gets the arguments of a local tracer."""
 
 
 class LineWatch:
@@ -78,18 +82,28 @@ class LineWatch:
             lines -= {line for line in lines if SourceLine(file, line) in reached}
 
     @contextmanager
-    def tracing(self, tell: Callable[[FrameType], bool] | None = None) -> Iterator[None]:
+    def tracing(
+        self,
+        tell: Callable[[FrameType], bool] | None = None,
+        followers: Mapping[int, Follower] = MappingProxyType({}),
+    ) -> Iterator[None]:
         """Count the lines that the block executes, also in functions with an ``lru_cache``.
 
         ``tell`` gets the frame of each call, as Python has only one tracer at a time.  It returns
         False if it needs no further call of that code, which it must then keep alive.
+
+        ``followers`` maps the identity of some code to what gets each event inside it.  ``tell``
+        may add to them.
         """
         left, done = self._left_by_id, self._done
 
         def on_call(frame: FrameType, event: str, _: object) -> "TraceFunction | None":
             if (code := id(frame.f_code)) in done:
                 return None
-            if tell is not None and not tell(frame) and not left.get(code):
+            is_told = tell is not None and not tell(frame)
+            if code in followers:
+                return on_event
+            if is_told and not left.get(code):
                 done.add(code)
             return on_line if left.get(code) else None
 
@@ -97,6 +111,12 @@ class LineWatch:
             if event == "line":
                 left[id(frame.f_code)].discard(frame.f_lineno)
             return on_line
+
+        def on_event(frame: FrameType, event: str, what: object) -> "TraceFunction":
+            followers[id(frame.f_code)](frame, event, what)
+            if id(frame.f_code) in left:
+                on_line(frame, event, what)
+            return on_event
 
         for empty_cache in self._caches:
             empty_cache()

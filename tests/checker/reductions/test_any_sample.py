@@ -84,7 +84,7 @@ def test_the_rules_with_a_clock_hold(pattern: str, name_sample: str) -> None:
         ("f'{state.view:d}' == '9'", Status.NEEDS_NUMBER),
         ("'%s' % state.sample == '9'", Status.NEEDS_NUMBER),
         ("isinstance(state.sample, int) and state.sample > 7", Status.NEEDS_NUMBER),
-        ("isinstance(node.reward, Fraction) and node.reward > 7", Status.RULE_RAISES),
+        ("isinstance(node.reward, Fraction) and node.reward > 7", Status.NEEDS_NUMBER),
         ("state.rewards in {(7, 1, 1)}", Status.NEEDS_NUMBER),
         ("1 / (node.reward - 7) > 1", Status.NEEDS_NUMBER),
         ("node.config.samples == 7", Status.NEEDS_NUMBER),
@@ -99,7 +99,7 @@ def test_a_rule_that_acts_only_later_gets_no_holds(monkeypatch, condition: str, 
     decide_wrongly_if(monkeypatch, condition)
     found, place = search()
     assert found is status
-    assert (", line " in place) is (status is not Status.OUT_OF_STEP)
+    assert ("field Decided.label; " if "is_last" in condition else ", line ") in place
 
 
 def heeds(condition: str) -> tuple:

@@ -145,7 +145,7 @@ def with_its_quorum(trace: Trace) -> Trace:
     if counted in (None, config.quorum):
         return trace
     unknown = (*getattr(config, "unknown_settings", ()), (QUORUM, str(counted)))
-    known = {field.name: getattr(config, field.name) for field in fields(Config)}
+    known = {field.name: getattr(config, field.name) for field in fields(Config) if field.init}
     return replace(
         trace,
         run=replace(trace.run, config=FormerConfig(**known, unknown_settings=unknown)),

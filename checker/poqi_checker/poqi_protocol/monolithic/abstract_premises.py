@@ -17,6 +17,7 @@ from poqi_checker.poqi_protocol.assumptions.omitted_lies import find_omitted_lie
 from poqi_checker.poqi_protocol.assumptions.scores import find_use_of_scores
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
 from poqi_checker.poqi_protocol.assumptions.tested_step import ConfigWithStep
+from poqi_checker.poqi_protocol.monolithic.abstract_advice import with_advice
 from poqi_checker.poqi_protocol.monolithic.abstract_sample import HAS_LEFT, AnySampleSteps
 from poqi_checker.poqi_protocol.monolithic.abstract_scan import UnsupportedError
 from poqi_checker.poqi_protocol.monolithic.abstract_steps import Result, Written, apply_writes
@@ -68,11 +69,11 @@ class _OpaqueConfig(ConfigWithStep):
 
 
 def _in_any_sample(test: Callable[[Instance], str | None], bounds: Instance) -> str | None:
-    given = {one.name: getattr(bounds.config, one.name) for one in fields(Config)}
+    given = {one.name: getattr(bounds.config, one.name) for one in fields(Config) if one.init}
     try:
         found = test(replace(bounds, config=_OpaqueConfig(**given)))
     except UnsupportedError as error:
-        return error.status.explain(error.place)
+        return error.status.explain(with_advice(error).place)
     return found and f"in some sample or with some rewards, {found}"
 
 

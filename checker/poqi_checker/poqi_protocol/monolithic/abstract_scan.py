@@ -5,9 +5,14 @@ a rule could catch a refusal.  So each function is scanned for these when it is 
 whatever module it is.  Left out are the shipped functions, the checker's, Python's own, and those
 of an installed library that get neither a node nor a stand-in.
 
-``is`` passes if one side is None, a truth value, a member of an enum or a class.  ``type(x)``
-passes if ``x`` is a message, an argument that is no stand-in, or if the result is only compared
-with classes for which nothing stands in.
+``is`` passes if one side is None, a truth value, a member of an enum or a class.  Otherwise its
+sides are looked at whenever their line begins: it passes if both are real numbers, or if one is
+neither a stand-in nor what one stands for.  A call cannot be looked at, nor what the line changes.
+
+``type(x)`` passes if ``x`` is a message, an argument that is no stand-in, or if the result is only
+compared with classes for which nothing stands in.
+
+A rule may catch an exception, but none that a stand-in may have caused.
 """
 
 import ast
@@ -15,20 +20,22 @@ import builtins
 import dis
 import operator
 import sys
-from collections.abc import Collection, Iterator
-from contextlib import AbstractContextManager, suppress
+from collections.abc import Callable, Collection, Iterator, Mapping
+from contextlib import contextmanager, suppress
 from enum import Enum
 from functools import partial
 from traceback import walk_tb
 from types import CellType, CodeType, FrameType, FunctionType, ModuleType
-from typing import NoReturn
+from typing import NamedTuple, NoReturn, TypeVar, cast
 
 from poqi_checker.poqi_protocol.results.unreached_lines import watch_edited_lines
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_common import source
 from poqi_common.core_edits import edited_rules, read_shipped_digests
-from poqi_common.edited_lines import name_file
+from poqi_common.edited_lines import Follower, name_file
 from poqi_core.node.node_in_step import Node
+
+_StandIn = TypeVar("_StandIn")
 
 _TELLING = (type, id, operator.is_, operator.is_not, eval, exec, BaseException)
 """What tells two objects apart without asking them, runs hidden code, or catches a refusal."""
@@ -39,6 +46,8 @@ _NEVER_REFUSED = {
     *("__new__", "__init__", "__getattribute__", "__setattr__", "__delattr__"),
     *("__init_subclass__", "__subclasshook__", "__class_getitem__"),
 }
+_PLAIN = ast.Name, ast.Constant, ast.Attribute, ast.Subscript, ast.UnaryOp, ast.USub, ast.Load
+"""The parts of an expression that can be evaluated once more."""
 _NO_RULES = "poqi_checker.", "poqi_common.", "poqi_core.runs."
 _UNRESOLVED = object()
 
@@ -48,24 +57,40 @@ class UnsupportedError(BaseException):
 
     Attributes:
         status: what that makes of the properties.
+        field: the field that is the cause, such as ``log.heard``; else empty.
+        advice: what to write instead; empty if the text of the status says it.
     """
 
-    def __init__(self, status: Status, place: str = "") -> None:
-        self.status, self._place = status, place
+    def __init__(
+        self, status: Status, place: str = "", *, field: str = "", advice: str = ""
+    ) -> None:
+        self.status, self._place, self.field, self.advice = status, place, field, advice
 
     @property
     def place(self) -> str:
-        """The file and the line of the rule that was running, or else empty."""
+        """The line of the rule that was running, the field and the advice, as far as known.
+
+        A shipped function is named only if no edited one has called it.
+        """
         frames = [*walk_tb((self.__cause__ or self).__traceback__)]
         rules = [(frame.f_code, line) for frame, line in frames if _is_rule(frame)]
-        return self._place or (_name_place(*rules[-1]) if rules else "")
+        shipped = _list_shipped()
+        rules.sort(key=lambda rule: _locate(rule[0]) not in shipped)
+        line = self._place or (_name_place(*rules[-1]) if rules else "")
+        where = ", ".join(filter(None, [line, self.field and f"field {self.field}"]))
+        return f"{where}; {self.advice}" if self.advice else where
 
 
-def refuse_other_uses(stand_in: type, status: Status) -> None:
-    """Give a class each special method of numbers and tuples that it lacks, as a refusal."""
+def refuse_other_uses(
+    stand_in: type[_StandIn], status: Status, advise: Callable[[_StandIn], str] = lambda _: ""
+) -> None:
+    """Give a class each special method of numbers and tuples that it lacks, as a refusal.
 
-    def refuse(*_: object) -> NoReturn:
-        raise UnsupportedError(status)
+    ``advise`` returns the advice for an object of the class.
+    """
+
+    def refuse(self: _StandIn, *_: object) -> NoReturn:
+        raise UnsupportedError(status, advice=advise(self))
 
     usual = {name for kind in (int, tuple) for name in dir(kind) if callable(getattr(kind, name))}
     for name in {*usual, "__getattr__"} - _NEVER_REFUSED - {"__class__"}:
@@ -73,41 +98,66 @@ def refuse_other_uses(stand_in: type, status: Status) -> None:
             setattr(stand_in, name, refuse)
 
 
+class _Identity(NamedTuple):
+    """An ``is``, with the compiled ``sides`` that can be looked at when their ``line`` begins."""
+
+    line: int
+    sides: tuple[CodeType, ...]
+
+
 class RuleWatch:
     """The scan, and the edited lines that have run.
 
     ``stand_ins`` are classes whose objects a rule gets in place of those of the ``imitated`` ones.
+    They can cause ``errors`` where the real objects cause none.
     """
 
-    def __init__(self, stand_ins: Collection[type], imitated: Collection[type]) -> None:
-        self._stand_ins, self._imitated = stand_ins, imitated
+    def __init__(
+        self,
+        stand_ins: Collection[type],
+        imitated: Collection[type],
+        errors: tuple[type[Exception], ...] = (),
+    ) -> None:
+        self._stand_ins, self._imitated, self._errors = stand_ins, imitated, errors
         self._lines = watch_edited_lines("label")
         self._edited_lines = self._lines.list_unreached()
-        edits = edited_rules()
-        self._shipped = {
-            (f"poqi_core/{file}", part)
-            for file, digests in read_shipped_digests().items()
-            for part in digests["syntax"]
-            if f"{file}:{part}" not in edits
-        }
+        self._shipped = _list_shipped()
         self._scanned: dict[int, tuple[CodeType, dict[str, int]]] = {}
         """The identity of some code -> that code, and each argument whose type it asks, by line."""
+        self._edited: set[int] = set()
+        """The identities of the code that was not left out of the scan."""
+        self._followers: dict[int, Follower] = {}
+        self._caught: list[UnsupportedError] = []
 
-    def watching(self) -> AbstractContextManager[None]:
+    @contextmanager
+    def watching(self) -> Iterator[None]:
         """Watch the block; it raises :class:`UnsupportedError` if a rule could tell a stand-in."""
-        return self._lines.tracing(self._on_call)
+        self._caught.clear()
+        with self._lines.tracing(self._on_call, self._followers):
+            yield
+        if self._caught:
+            raise self._caught[0]
 
     def list_taken_lines(self) -> tuple[int, ...]:
         """Return the edited lines that have run, as indices into all of them."""
         left = set(self._lines.list_unreached())
         return tuple(index for index, line in enumerate(self._edited_lines) if line not in left)
 
+    def find_running_edit(self) -> tuple[str, int] | None:
+        """Return the file and the line of the innermost edited function that is running, if any."""
+        frame: FrameType | None = sys._getframe(1)
+        while frame is not None and id(frame.f_code) not in self._edited:
+            frame = frame.f_back
+        return None if frame is None else (frame.f_code.co_filename, frame.f_lineno)
+
     def _on_call(self, frame: FrameType) -> bool:
         """Check a call, and return whether later calls of its code must be checked too."""
         code = frame.f_code
         if id(code) not in self._scanned:
-            if _is_library(frame) and {Node, *self._stand_ins}.isdisjoint(_list_types(frame)):
-                return True  # Such as the stream to which a rule prints in a notebook.
+            if _is_library(frame.f_globals, code.co_filename):
+                watched = Node, *self._stand_ins
+                if not any(issubclass(one, watched) for one in _list_types(frame)):
+                    return True  # Such as the stream to which a rule prints in a notebook.
             self._scanned[id(code)] = code, self._scan(frame)
         for name, line in self._scanned[id(code)][1].items():
             if type(frame.f_locals.get(name)) in self._stand_ins:
@@ -116,33 +166,92 @@ class RuleWatch:
 
     def _scan(self, frame: FrameType) -> dict[str, int]:
         code = frame.f_code
-        place = name_file(code.co_filename), code.co_qualname.partition(".<locals>")[0]
-        if not _is_rule(frame) or place in self._shipped or code.co_name in _INLINE:
+        if not _is_rule(frame) or _locate(code) in self._shipped or code.co_name in _INLINE:
             return {}
         cells = tuple(CellType() for _ in code.co_freevars)
         try:
             definition = source.definition_of(FunctionType(code, frame.f_globals, closure=cells))
         except source.UnsupportedError:
-            lines, arguments = _scan_bytecode(code), {}
+            lines, arguments, identities = _scan_bytecode(code), {}, []
         else:
             scan = _Scan(definition, frame, self._imitated)
-            lines, arguments = scan.list_telling_lines(), scan.arguments
+            lines, arguments, identities = (
+                scan.list_telling_lines(),
+                scan.arguments,
+                scan.identities,
+            )
         for line in sorted(lines):
             _refuse_line(code, line)
+        self._edited.add(id(code))
+        for part in code, *source.nested_code(code):
+            operations = {one.opname for one in dis.get_instructions(part)}
+            own = identities if "IS_OP" in operations else []
+            if own or "PUSH_EXC_INFO" in operations:
+                self._followers[id(part)] = partial(self._follow, own)
         return arguments
+
+    def _follow(
+        self, identities: list[_Identity], frame: FrameType, event: str, what: object
+    ) -> None:
+        """Check a line that begins, and note an exception that the function may catch."""
+        if event == "line":
+            for line, sides in identities:
+                if line == frame.f_lineno and self._may_tell(frame, sides):
+                    _refuse_line(frame.f_code, line)
+        elif event == "exception":
+            kind = cast("tuple[type]", what)[0]
+            if issubclass(kind, (UnsupportedError, *self._errors)):
+                place = _name_place(frame.f_code, frame.f_lineno)
+                advice = f"test the value first, and catch no {kind.__name__} there"
+                advice = "" if kind is UnsupportedError else advice
+                self._caught.append(UnsupportedError(Status.TELLS_STAND_IN, place, advice=advice))
+
+    def _may_tell(self, frame: FrameType, sides: tuple[CodeType, ...]) -> bool:
+        """Return whether an ``is`` could have another result with the real objects."""
+        kinds = []
+        for side in sides:
+            with suppress(Exception):  # A condition before it may keep the rule from this side.
+                kinds.append(type(eval(side, frame.f_globals, frame.f_locals)))
+                if not issubclass(kinds[-1], (*self._stand_ins, *self._imitated)):
+                    return False
+        # The search builds states and logs anew, so even a real one may have lost its identity.
+        return len(kinds) < 2 or any(issubclass(one, (*self._stand_ins, tuple)) for one in kinds)
+
+
+def has_own_rules(names: Mapping[str, object]) -> bool:
+    """Return whether the module with these global ``names`` is the core's, or the user's."""
+    return _has_rules(names) and not _is_library(names, str(names.get("__file__")))
+
+
+def _has_rules(names: Mapping[str, object]) -> bool:
+    module = str(names.get("__name__"))
+    package = module.partition(".")[0]
+    is_pythons = package in sys.stdlib_module_names or package.startswith("namedtuple_")
+    return not (is_pythons or f"{module}.".startswith(_NO_RULES))
 
 
 def _is_rule(frame: FrameType) -> bool:
-    module = str(frame.f_globals.get("__name__"))
-    package = module.partition(".")[0]
     is_generated = frame.f_code.co_qualname.startswith("__create_fn__.")
-    is_pythons = package in sys.stdlib_module_names or package.startswith("namedtuple_")
-    return not (is_generated or is_pythons or f"{module}.".startswith(_NO_RULES))
+    return not is_generated and _has_rules(frame.f_globals)
 
 
-def _is_library(frame: FrameType) -> bool:
-    is_core = str(frame.f_globals.get("__name__")).startswith("poqi_core.")
-    return "-packages" in frame.f_code.co_filename and not is_core
+def _is_library(names: Mapping[str, object], file: str) -> bool:
+    return "-packages" in file and not f"{names.get('__name__')}.".startswith("poqi_core.")
+
+
+def _list_shipped() -> set[tuple[str, str]]:
+    """Return the file and the qualified name of each function that is as it was shipped."""
+    edits = edited_rules()
+    return {
+        (f"poqi_core/{file}", part)
+        for file, digests in read_shipped_digests().items()
+        for part in digests["syntax"]
+        if f"{file}:{part}" not in edits
+    }
+
+
+def _locate(code: CodeType) -> tuple[str, str]:
+    return name_file(code.co_filename), code.co_qualname.partition(".<locals>")[0]
 
 
 def _list_types(frame: FrameType) -> list[type]:
@@ -174,12 +283,14 @@ class _Scan:
 
     Attributes:
         arguments: name -> line, for each argument whose type is asked.  Each call must check them.
+        identities: each ``is`` that must be checked when it runs.
     """
 
     def __init__(
         self, definition: source.Definition, frame: FrameType, imitated: Collection[type]
     ) -> None:
         self.arguments: dict[str, int] = {}
+        self.identities: list[_Identity] = []
         self._imitated = imitated
         self._parts = [*ast.walk(definition)]
         self._parents = {one: part for part in self._parts for one in ast.iter_child_nodes(part)}
@@ -215,7 +326,7 @@ class _Scan:
         match part:
             case ast.Compare(left, comparisons, others):
                 return any(
-                    isinstance(how, ast.Is | ast.IsNot) and not any(map(self._is_unique, sides))
+                    isinstance(how, ast.Is | ast.IsNot) and not self._is_harmless_is(sides)
                     for how, *sides in zip(comparisons, [left, *others], others, strict=False)
                 )
             case ast.ExceptHandler(None):
@@ -236,6 +347,41 @@ class _Scan:
                     return not self._is_harmless_type(self._parents[part])
                 return any(value is one for one in _TELLING)
         return False
+
+    def _is_harmless_is(self, sides: list[ast.expr]) -> bool:
+        if any(map(self._is_unique, sides)):
+            return True
+        # To look at a name reads no field of a state.
+        steady = sorted(filter(self._is_steady, sides), key=lambda one: type(one) is not ast.Name)
+        if steady:
+            line = steady[0].lineno
+            codes = (
+                compile(ast.Expression(one), "", "eval") for one in steady if one.lineno == line
+            )
+            self.identities.append(_Identity(line, tuple(codes)))
+        return bool(steady)
+
+    def _is_steady(self, side: ast.expr) -> bool:
+        """Return whether ``side`` has the value that it had when its line began."""
+        own = [*ast.walk(side)]
+        if side.lineno != side.end_lineno or not all(isinstance(one, _PLAIN) for one in own):
+            return False
+        names = {one.id for one in own if isinstance(one, ast.Name)}
+        is_in_object = not isinstance(side, ast.Name | ast.Constant)
+        for part in self._parts:
+            if isinstance(part, ast.Global | ast.Nonlocal) and names.intersection(part.names):
+                return False
+            first = getattr(part, "lineno", 0)
+            if first <= side.lineno <= getattr(part, "end_lineno", 0):
+                is_store = isinstance(getattr(part, "ctx", None), ast.Store)
+                is_call = isinstance(part, ast.Call) and side not in ast.walk(part)
+                if is_in_object and (is_call or (is_store and not isinstance(part, ast.Name))):
+                    return False
+                # Patterns, handlers and definitions bind a name, too.
+                bound = getattr(part, "id" if is_store else "name", None)
+                if bound in names:
+                    return False
+        return True
 
     def _is_unique(self, side: ast.expr) -> bool:
         """Return whether ``side`` is never a stand-in, nor anything for which one stands."""
