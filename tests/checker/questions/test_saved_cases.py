@@ -303,6 +303,7 @@ def restart(question: Question, path: Path) -> str:
     [
         ({"engine": "reduced"}, "(engine is full there, and reduced here)"),
         ({"abstract": ("rewards",)}, "(abstract is empty there, and rewards here)"),
+        ({"predictions": ((0, 1, None),)}, "predictions is not given there, and AB? here"),
         ({"views": None}, "(views is 1 there, and not given here)"),
         ({"byzantine": (1,)}, "(faulty_nodes is not given there, and 1 here)"),
         ({"properties": SMALL.properties[:1]}, "agreement,integrity there, and agreement here"),

@@ -234,6 +234,34 @@ def test_numpy_counts_by_its_version(head, monkeypatch) -> None:
     assert before.isdisjoint(digests())
 
 
+@pytest.mark.parametrize(
+    ("function", "one", "other"),
+    [
+        ("lambda a, b: a {} b", "<", "<="),
+        ("lambda a: {}a", "-", "~"),
+        ("lambda a, b: {}", "a", "b"),
+        ("lambda a: a.{}", "x", "y"),
+        ("lambda a: lambda: a + {}", "1", "1.0"),
+        ("lambda {}: 0", "a", "b"),
+        ("lambda {}: a", "a, b", "a, *, b"),
+        ("lambda {}: a", "a, /", "a"),
+        ("lambda {}a: a", "*", "**"),
+        ("lambda a={}: a", "1", "2"),
+        ("lambda *, a={}: a", "1", "2"),
+        ("(lambda a: lambda: a)({})", "1", "2"),
+    ],
+)
+def test_each_part_of_a_function_counts(function, one, other) -> None:
+    first, second = (describe(f"f = {function.format(part)}", "f") for part in (one, other))
+    assert first.digest != second.digest
+
+
+def test_a_value_that_no_function_names_is_named_by_its_type() -> None:
+    description = CodeDigest(is_of_user)
+    description.add(one for one in (1, 2))
+    assert [*description.outside] == ["<class 'generator'>"]
+
+
 def test_only_docstrings_and_layout_do_not_count() -> None:
     bodies = ["return 'a'", "'A text.'\n    return 'a'", "'a'\n\n    return 'a'  # A comment."]
     assert len({describe("", body).digest for body in bodies}) == 1
