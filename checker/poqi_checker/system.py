@@ -141,7 +141,8 @@ class System(ABC, Generic[State, Event, Message, Shown]):
     may_rest_while_resending = False
     """True if a run can end although steps remain that leave the state of their process as it is.
 
-    Such a step, like a resend, is then a transition only if it sends or shows something new.
+    Such a step, like a resend, is then a transition only if it sends or shows something new.  No
+    run ends before such a transition, unless no process heeds the messages that it sends.
     """
 
     @property
@@ -348,6 +349,13 @@ class System(ABC, Generic[State, Event, Message, Shown]):
     def further_events(self, process: int, sent: Collection[Message]) -> Iterable[Event]:
         """Return :meth:`events`, perhaps without those that it gives before anything is sent."""
         return self.events(process, sent)
+
+    def events_in(self, process: int, state: State) -> Iterable[Event]:
+        """Return the events that can happen only in certain states, such as a running timer.
+
+        They need no message, and come in addition to :meth:`events`.
+        """
+        return ()
 
     def listener(self, process: int) -> Listener[State, Event] | None:
         """Return a filter that lets the search skip events without an effect, or None."""

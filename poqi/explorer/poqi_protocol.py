@@ -11,6 +11,7 @@ import poqi_traces
 from poqi.explorer.pages import Beginning, Pages, Picture, Result
 from poqi_checker.instance import Instance, QuestionError
 from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
+from poqi_checker.poqi_protocol.assumptions.timers import are_timers_edited
 from poqi_checker.poqi_protocol.monolithic.system import HonestMessage, PoqiSystem
 from poqi_checker.question import Question
 from poqi_core.messages.events import Received, RoundEnded
@@ -109,6 +110,10 @@ class ScenarioRun(ChosenRun):
             for happening in system.events(node, sent):
                 if slots is not None and system.slot(happening) not in slots:
                     continue
+                delivery = Delivery(node, happening.event, self.round)
+                if self.why_impossible(delivery) is None:
+                    yield delivery
+            for happening in system.events_in(node, state):
                 delivery = Delivery(node, happening.event, self.round)
                 if self.why_impossible(delivery) is None:
                     yield delivery
@@ -234,7 +239,10 @@ class Scenario(PoqiBeginning):
     @cached_property
     def system(self) -> PoqiSystem:
         """The honest nodes as a transition system, which lists the messages they can receive."""
-        return PoqiSystem(self.instance)
+        config = self.instance.config
+        # With the shipped timers, the list of steps also has those that a node would ignore.
+        asks = are_timers_edited(config) and not config.has_broadcast
+        return PoqiSystem(self.instance, asks_for_timers=asks)
 
     def pages(self) -> Pages:
         """Return the pages on which the user explores this scenario."""

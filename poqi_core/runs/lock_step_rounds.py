@@ -182,6 +182,10 @@ class RoundRules:
             if effect.state != state:
                 yield state, effect.state
 
+    def list_effects(self) -> list[tuple[int, int, Effect]]:
+        """Return ``(state, event, effect)`` for each call of :meth:`effect` so far."""
+        return [(*key, effect) for key, effect in self._effects.items()]
+
     def is_within_limits(self, state: int) -> bool:
         """Return whether a node in ``state`` is within the run's limits of views and ballots."""
         return self._run.is_within_limits(self.states.values[state])

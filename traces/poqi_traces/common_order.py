@@ -39,8 +39,7 @@ def find_disorder(run: Run, *, is_deadlock: bool = False) -> str | None:
 
     - samples and timers come before the messages of their round;
     - a message reaches all its recipients before the next one arrives, and a lie is for all nodes;
-    - the messages of an honest sender arrive in the next round, in the order of sending, and equal
-      ones only once;
+    - the messages of an honest sender arrive in the next round, in the order of sending;
     - a node handles the messages that were too early as soon as it can, oldest first.
 
     The run may leave out an honest message that all recipients would ignore.  A node beyond the
@@ -60,6 +59,10 @@ def find_disorder(run: Run, *, is_deadlock: bool = False) -> str | None:
     if is_deadlock and (node := audit.find_active_node()) is not None:
         return f"after the last step, node {node} still has a message to handle"
     return None
+
+
+class _Copy(Send):
+    """A message that its sender has already sent to these recipients in the same round."""
 
 
 class _Audit:
@@ -103,10 +106,14 @@ class _Audit:
             served = {to for one in mail if one.message == send.message for to in one.recipients}
             if left := tuple(to for to in send.recipients if to not in served):
                 mail.append(Send(left, send.message))
+            if again := tuple(to for to in send.recipients if to in served):
+                mail.append(_Copy(again, send.message))
         held = self._held[node]
         if not waits(outputs):
-            held[:] = [one for one in held if one != event and not self._ignores(node, one)]
-        elif isinstance(event, Received) and event not in held:
+            if isinstance(event, Received) and event in held:
+                held.remove(event)
+            held[:] = [one for one in held if not self._ignores(node, one)]
+        elif isinstance(event, Received) and (event not in held or event.sender in self._held):
             held.append(event)
 
     def find_active_node(self) -> int | None:
@@ -153,6 +160,8 @@ class _Audit:
         return next((event for event in held if not waits(self._try(node, event))), None)
 
     def _matters(self, sender: int, send: Send) -> bool:
+        if isinstance(send, _Copy):
+            return False  # The replay in rounds demands a copy that has an effect.
         event, recipients = Received(sender, send.message), send.recipients
         return not all(self._ignores(node, event) for node in filter(self._takes_steps, recipients))
 

@@ -13,7 +13,8 @@ The search also skips dominated macro-steps, and forgets messages that no proces
 ``docs/design/engine-reduced.md`` explains why no violation is lost.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from functools import partial
 from itertools import count, pairwise
 from typing import Generic
 
@@ -47,7 +48,9 @@ class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
         States that the search can skip are omitted (:meth:`_without_dominated`).
         """
         self._all_targets: set[int] = set()
-        self._events_to_end: int | None = None
+        self._ends: dict[int, int] = {}
+        """The messages that the process has yet to send in an end state, as a bit mask -> the
+        fewest events to such a state.  It can end there only if nobody heeds these messages."""
         self.beyond = not automaton.in_scope[local]
         """True if the process can reach a state outside the bounds of the search."""
 
@@ -78,10 +81,23 @@ class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
                     self.beyond = self.beyond or not automaton.in_scope[target]
                     self._distances[target] = depth + 1
                     following.append(target)
-            if self._events_to_end is None and macros.end_states.can_stay(here, self._available):
-                self._events_to_end = depth
+            if 0 not in self._ends and (left := self._left_to_send(macros, here)) is not None:
+                self._ends.setdefault(left, depth)
         self._targets.append(self._without_dominated(macros, found, depth))
         self._layers.append(following)
+
+    def _left_to_send(
+        self, macros: "ProcessMacroSteps[State, Event, Message, Shown, Seen]", local: int
+    ) -> int | None:
+        """Return the messages that alone keep a run from ending in ``local``; None if more does.
+
+        A message that the search has forgotten looks new when it is resent.
+        """
+        if macros.end_states.can_stay(local, self._available):
+            return 0
+        if macros.may_rest_while_resending and self._automaton.in_scope[local]:
+            return self._automaton.pending_answers(local, self._available)
+        return None
 
     def _without_dominated(
         self,
@@ -139,21 +155,30 @@ class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
         return distance is not None and distance <= deliveries
 
     def events_to_end(
-        self, macros: "ProcessMacroSteps[State, Event, Message, Shown, Seen]", within: int | None
+        self,
+        macros: "ProcessMacroSteps[State, Event, Message, Shown, Seen]",
+        within: int | None,
+        is_heeded: Callable[[int], bool],
     ) -> int | None:
         """Return the minimum number of invisible events to an end state; None if none is reachable.
 
         In an end state, the process can wait or cycle forever.  To save time, the result may also
-        be None if ``within`` events or more are needed.
+        be None if ``within`` events or more are needed.  ``is_heeded`` tells whether any of
+        the messages in a bit mask can still have an effect.
         """
-        while self._events_to_end is None and self._layers[-1]:
-            if within is not None and len(self._targets) >= within:
+        while True:
+            for left, events in self._ends.items():  # The nearest ends come first.
+                if not is_heeded(left):
+                    return events
+            if not self._layers[-1] or (within is not None and len(self._targets) >= within):
                 return None
             self._extend(macros)
-        return self._events_to_end
 
     def path(
-        self, macros: "ProcessMacroSteps[State, Event, Message, Shown, Seen]", target: int | None
+        self,
+        macros: "ProcessMacroSteps[State, Event, Message, Shown, Seen]",
+        target: int | None,
+        is_heeded: Callable[[int], bool],
     ) -> list[Edge]:
         """Return the edges of a shortest macro-step to the local state ``target``.
 
@@ -165,7 +190,8 @@ class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
         queue = [start]
         for here in queue:
             enabled = self._enabled(here)
-            if target is None and macros.end_states.can_stay(here, self._available):
+            left = self._left_to_send(macros, here) if target is None else None
+            if left is not None and not is_heeded(left):
                 return trails[here]
             for edge in enabled:
                 if edge.visible and edge.target == target:
@@ -184,8 +210,14 @@ class ProcessMacroSteps(Generic[State, Event, Message, Shown, Seen]):
     others.
     """
 
-    def __init__(self, automaton: Automaton[State, Event, Message, Shown, Seen]) -> None:
+    def __init__(
+        self,
+        automaton: Automaton[State, Event, Message, Shown, Seen],
+        *,
+        may_rest_while_resending: bool,
+    ) -> None:
         self.automaton = automaton
+        self.may_rest_while_resending = may_rest_while_resending
         self.end_states = EndStates(automaton)
         self._by_start: dict[
             tuple[int, int], MacroStepsFrom[State, Event, Message, Shown, Seen]
@@ -227,7 +259,11 @@ class MacroSteps(StateSpace[Vector, Event], Generic[State, Event, Message, Shown
         """Whether to remove a message from a global state once no process can react to it.  False
         if processes can cycle, because a removed message would look new each time it is sent
         again."""
-        self._macros = [ProcessMacroSteps(automaton) for automaton in self.processes.automata]
+        self._may_rest = self._forgets and tables.system.may_rest_while_resending
+        self._macros = [
+            ProcessMacroSteps(automaton, may_rest_while_resending=self._may_rest)
+            for automaton in self.processes.automata
+        ]
 
     @property
     def observer(self) -> Observer[Shown, Seen]:
@@ -268,15 +304,24 @@ class MacroSteps(StateSpace[Vector, Event], Generic[State, Event, Message, Shown
         following = (*vector[:index], target, *vector[index + 1 :])
         if not self._forgets:
             return following
-        alive = 0
-        for automaton, local in zip(self.processes.automata, following, strict=True):
-            alive |= automaton.relevant_messages(local)
+        alive = self._find_heeded(following)
         return tuple(
             [
                 automaton.forget_sent(local, alive)
                 for automaton, local in zip(self.processes.automata, following, strict=True)
             ]
         )
+
+    def _is_heeded(self, vector: Vector, messages: int) -> bool:
+        # Steps discover messages, so the mask cannot be computed before them.
+        return bool(messages and messages & self._find_heeded(vector))
+
+    def _find_heeded(self, vector: Vector) -> int:
+        """Return the bit mask of the known messages to which some process can still react."""
+        alive = 0
+        for automaton, local in zip(self.processes.automata, vector, strict=True):
+            alive |= automaton.relevant_messages(local)
+        return alive
 
     def violations(
         self, vector: Vector, cost: int, bounds: Mapping[str, int]
@@ -306,12 +351,12 @@ class MacroSteps(StateSpace[Vector, Event], Generic[State, Event, Message, Shown
 
         Returns None if there is no such run, or if its length would be ``bound`` or more.
         """
-        available = self.processes.sent(vector)
+        available, is_heeded = self.processes.sent(vector), partial(self._is_heeded, vector)
         for macros, local in zip(self._macros, vector, strict=True):
             if bound is not None and cost >= bound:
                 return None
             within = None if bound is None else bound - cost
-            events = macros.starting_at(local, available).events_to_end(macros, within)
+            events = macros.starting_at(local, available).events_to_end(macros, within, is_heeded)
             if events is None:
                 return None
             cost += events
@@ -337,7 +382,8 @@ class MacroSteps(StateSpace[Vector, Event], Generic[State, Event, Message, Shown
 
     def _path(self, vector: Vector, index: int, target: int | None) -> list[Edge]:
         macros = self._macros[index]
-        return macros.starting_at(vector[index], self.processes.sent(vector)).path(macros, target)
+        steps = macros.starting_at(vector[index], self.processes.sent(vector))
+        return steps.path(macros, target, partial(self._is_heeded, vector))
 
     def initial_states(self, vector: Vector) -> Sequence[State]:
         """Return the state of each process in the initial global state ``vector``."""

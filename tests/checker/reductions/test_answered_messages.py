@@ -1,6 +1,6 @@
 """A message counts if a node only answers it, or only records something, in every method."""
 
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from random import Random
 
 import pytest
@@ -8,7 +8,7 @@ import pytest
 from poqi.checking import trust
 from poqi.checking.scope import Scope
 from poqi_checker.answer import answer
-from poqi_checker.budget import Budget, Limits
+from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.adversary.inputs import Inputs
 from poqi_checker.poqi_protocol.adversary.phases import Adversary, play_by_phases
 from poqi_checker.poqi_protocol.adversary.player import Player
@@ -22,27 +22,28 @@ from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rule
 from poqi_checker.poqi_protocol.compositional.independence import views_are_independent
 from poqi_checker.poqi_protocol.compositional.premises import meets_premises
 from poqi_checker.poqi_protocol.monolithic import premises, rounds
-from poqi_checker.poqi_protocol.monolithic.abstract_engine import AbstractEngine
-from poqi_checker.poqi_protocol.monolithic.engine import explore
-from poqi_checker.poqi_protocol.monolithic.ordered_search import OrderedSearch
 from poqi_checker.poqi_protocol.monolithic.premises import ignored_events_have_no_effect
-from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine
 from poqi_checker.poqi_protocol.results.cache import notice_edits
-from poqi_checker.poqi_protocol.results.counterexamples import violates
-from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Finding, Status
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Status
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
-from poqi_core.protocols import broadcast, hardened, published
+from poqi_core import history
+from poqi_core.protocols import broadcast, hardened
 from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS
 from poqi_core.runs.faults_and_networks import NONE, SILENCE
-from poqi_core.runs.run import Run
 from poqi_traces.common_order import find_disorder
-from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked, found, holding
+from tests.checker.helpers.single_searches import (
+    MAJORITY,
+    SEARCHES,
+    assert_violated,
+    change,
+    list_searches,
+    search,
+    small,
+)
 from tests.checker.helpers.unsafe_edits import harmless
 from tests.selection import as_slow
-
-MAJORITY = replace(PAPER, quorum="majority")
 
 COMMITS = "node.send(Commit(node.id, {0}, {0}, node.state.view, node.reward))"
 DECIDES = "node.emit(Decided(node.state.sample, {}, node.state.view, DecisionRule.CONSENSUS))"
@@ -61,58 +62,12 @@ ANSWERS = {
 }
 """With each of these edits, a lie that changes no state makes a node decide the liar's label."""
 
-SEARCHES = {
-    "sets": {"network": "rounds"},
-    "abstract": {"network": "rounds", "abstract": ("heard",)},
-    "full": {"engine": "full"},
-    "reduced": {"engine": "reduced"},
-    "reduced in rounds": {"network": "rounds", "engine": "reduced"},
-    "ordered": {"network": "ordered"},
-}
-
 
 @pytest.fixture(autouse=True)
 def _forget_edits(monkeypatch):
     yield
     monkeypatch.undo()
     notice_edits()
-
-
-def change(monkeypatch, *one: str, module=published) -> None:
-    edit(monkeypatch, module, *one)
-    notice_edits()
-
-
-def small(name: str = "decided-validity", **options) -> Question:
-    return asked(name, MAJORITY, 3, 1, "AA?", **{"views": 1, "adversary_labels": 2} | options)
-
-
-def search(question: Question) -> Finding:
-    """Return the finding of one search, without the random runs that a check would add."""
-    (case,), (entry,) = question.instances(), question.properties
-    budget = Budget(seconds=300)
-    if question.is_ordered:
-        ordered = OrderedSearch([case], [entry])
-        ordered.explore(budget)
-        violation = ordered.violations.get(entry.name)
-        return ordered.list_findings(entry)[case] if violation is None else violation[1]
-    if question.engine != "auto":
-        (result,) = explore(question, case, [[entry]], budget, {})
-        return result.findings[entry.name]
-    engine = AbstractEngine(question.abstract, [case]) if question.abstract else StateSetEngine()
-    return engine.answer(case, [entry], budget).findings[entry.name]
-
-
-def assert_violated(question: Question) -> None:
-    run = search(question)
-    assert isinstance(run, Run), run
-    assert violates(run, question.properties[0])
-
-
-def list_searches(*quick: str) -> list:
-    """Return the options of each search; only those that are named are in the default run."""
-    marks = {name: () if name in quick else pytest.mark.slow for name in SEARCHES}
-    return [pytest.param(options, id=name, marks=marks[name]) for name, options in SEARCHES.items()]
 
 
 @pytest.mark.slow
@@ -300,3 +255,19 @@ def test_the_resends_of_hardened_are_no_endless_exchange(monkeypatch) -> None:
     monkeypatch.setattr(rounds, "edited_rules", lambda _: ("an edit",))
     for options in {}, {"network": "lossy", "losses": 2, "ballots": 4}:
         assert search(in_ballots(**options)) is Status.HOLDS
+
+
+@dataclass(frozen=True)
+class Alarm:
+    """An output that the shipped rules lack."""
+
+
+@pytest.mark.parametrize("options", list_searches())
+def test_each_search_records_an_output_of_an_added_type(options, monkeypatch) -> None:
+    for module in published, history:
+        monkeypatch.setattr(module, "Alarm", Alarm, raising=False)
+    recorded = "        if isinstance(output, Alarm): history = (Entry(0, 1),)\n"
+    first = "        if isinstance(output, Decided):"
+    change(monkeypatch, "extend_record", first, recorded + first, module=history)
+    change(monkeypatch, *NO_PRIMARY, "node.emit(Alarm())")
+    assert_violated(small(**options))

@@ -1,26 +1,26 @@
 """The network ``ordered``: lock-step rounds in which all nodes get the messages in one order.
 
-A round begins with the samples and timers that :class:`.RoundRules` makes due.  Then the adversary
-has three kinds of moves:
+A round begins with the samples and timers that :class:`.RoundRules` makes due, and with any added
+timers that may expire.  Then the adversary has three kinds of moves:
 
 - deliver the next message of an honest sender to all its recipients;
 - broadcast a lie to all honest nodes;
 - begin the next round, once all honest messages of this one have arrived.
 
 A message that is too early for a node waits there, also a lie.  The node handles it as soon as it
-can, oldest first.  Equal messages of one round arrive once.  Every such run is also a run of the
-network ``rounds``.
+can, oldest first.  Every such run is also a run of the network ``rounds``.
 
 Random runs (:mod:`.ordered_runs`) and the search (:mod:`..monolithic.ordered_search`) choose the
 moves.  States and events are their numbers in the rules.  A *place* is an index into the honest
 nodes.
 """
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import combinations, permutations, product
 from operator import attrgetter
 from typing import NamedTuple
 
-from poqi_core.messages.events import Event, Received
+from poqi_core.messages.events import Event, Received, RoundEnded
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import IgnoredEvent, Send
 from poqi_core.runs.lock_step_rounds import NodeInRound, RoundRules
@@ -84,30 +84,62 @@ class OrderedRounds:
 
     Attributes:
         start: the world before the first round; its only move is :meth:`begin_round`.
+        has_met_round_end: True if ``RoundEnded`` had an effect, for which there is no move.
     """
 
-    def __init__(self, rules: RoundRules, honest: Sequence[int]) -> None:
+    def __init__(
+        self, rules: RoundRules, honest: Sequence[int], *, keeps_copies: bool = False
+    ) -> None:
+        """Without ``keeps_copies``, equal messages arrive once, and ``rules.doubled`` has them."""
+        self.has_met_round_end = False
+        self._keeps_copies = keeps_copies
         self.rules = rules
         self.start = World(tuple(OrderedNode(here.state) for here in rules.start))
         self._honest = honest
         self._reactions: dict[tuple[OrderedNode, int], _Reaction] = {}
 
     def begin_round(self, world: World, rules: RoundRules) -> Move:
-        """Begin the next round, with the predictions of ``rules``, which have the same numbers."""
+        """Begin the next round, with the predictions of ``rules``, which have the same numbers.
+
+        No added timer expires.
+        """
+        return next(self.list_beginnings(world, rules))
+
+    def list_beginnings(self, world: World, rules: RoundRules) -> Iterator[Move]:
+        """Yield :meth:`begin_round`, and then each way to begin the round with added timers."""
         ended = [
             NodeInRound(
                 here.state, sent=frozenset(p.number for p in world.sent if p.sender == node)
             )
             for node, here in zip(self._honest, world.nodes, strict=True)
         ]
-        arrivals = [
-            (place, event)
-            for place, here in enumerate(rules.begin(0, ended))
-            for event in sorted(here.due)
-            if not isinstance(rules.events.values[event], Received)
-        ]
-        after, steps, _ = self._hand_out(World(world.nodes, due=world.sent), arrivals)
-        return Move(after, steps, begins_round=True)
+        begun = rules.begin(0, ended)
+        for nodes in filter(None, (begun, rules.with_timers_postponed(begun))):
+            for orders in product(*map(self._list_orders, nodes)):
+                arrivals = [(place, event) for place, order in enumerate(orders) for event in order]
+                after, steps, _ = self._hand_out(World(world.nodes, due=world.sent), arrivals)
+                if all(self._is_running(step, nodes[step.place]) for step in steps):
+                    yield Move(after, steps, begins_round=True)
+
+    def _list_orders(self, here: NodeInRound) -> Iterator[Sequence[int]]:
+        """Yield the sample and timers of a node, with each choice and order of its added timers."""
+        rules, events = self.rules, self.rules.events.values
+        due = [event for event in sorted(here.due) if not isinstance(events[event], Received)]
+        if ends := [event for event in due if isinstance(events[event], RoundEnded)]:
+            self.has_met_round_end |= bool(rules.effective(here, ends))
+            due = [event for event in due if event not in ends]
+        yield due
+        added = sorted(here.uncertain)
+        for count in range(len(added)):
+            for chosen in combinations(added, count + 1):
+                yield from permutations((*due, *chosen))
+
+    def _is_running(self, step: Step, begun: NodeInRound) -> bool:
+        """Return False for an added timer that the node has stopped, or ignores."""
+        if step.event not in begun.uncertain:
+            return True
+        is_ignored = isinstance(self.rules.effect(step.state, step.event).outputs[0], IgnoredEvent)
+        return not (is_ignored or self.rules.is_cancelled(NodeInRound(step.state), step.event))
 
     def list_deliverable(self, world: World) -> list[int]:
         """Return the index in ``world.due`` of each sender's oldest message."""
@@ -158,7 +190,7 @@ class OrderedRounds:
             first += reaction.steps[:1]
             later += reaction.steps[1:]
             for packet in reaction.sent:
-                sent += _without_repeats(packet, sent)
+                sent += self._list_packets(packet, sent)
         sent.sort(key=attrgetter("sender"))
         return Move(World(tuple(nodes), world.due, tuple(sent)), first + later)
 
@@ -173,23 +205,40 @@ class OrderedRounds:
             state = effect.state
             sent += [self._address(place, one) for one in effect.outputs if isinstance(one, Send)]
             if not effect.waits:
-                held = tuple(one for one in held if one != event and not self.ignores(state, one))
-            elif event not in held:
+                left = list(held)
+                if event in left:
+                    left.remove(event)
+                held = tuple(one for one in left if not self.ignores(state, one))
+            elif self._must_hold(event, held):
                 held = *held, event
             event = next((one for one in held if not rules.effect(state, one).waits), None)
         return _Reaction(OrderedNode(state, held), steps, sent)
+
+    def _must_hold(self, event: int, held: Sequence[int]) -> bool:
+        """Return whether an early ``event`` waits beside the ``held`` ones; a liar can repeat."""
+        received = self.rules.events.values[event]
+        if not isinstance(received, Received):
+            return False
+        if event not in held:
+            return True
+        if received.sender in self._honest:
+            self.rules.doubled.add(event)
+        return self._keeps_copies and received.sender in self._honest
+
+    def _list_packets(self, packet: Packet, sent: Sequence[Packet]) -> list[Packet]:
+        """Return ``packet`` for the places that no equal one is ``sent`` to, and then its copy."""
+        equal = [one for one in sent if one.event == packet.event]
+        if not equal:
+            return [packet]
+        served = tuple(at for at in packet.places if any(at in one.places for one in equal))
+        new = tuple(at for at in packet.places if at not in served)
+        if served:
+            self.rules.doubled.add(packet.event)
+        parts = (new, served) if self._keeps_copies else (new,)
+        return [packet._replace(places=places) for places in parts if places]
 
     def _address(self, place: int, send: Send) -> Packet:
         sender, rules = self._honest[place], self.rules
         event = rules.events.number(Received(sender, send.message))
         places = tuple(at for at, node in enumerate(self._honest) if node in send.recipients)
         return Packet(sender, event, places, rules.packets.number((sender, send)))
-
-
-def _without_repeats(packet: Packet, sent: Sequence[Packet]) -> list[Packet]:
-    """Return ``packet`` for the places that no equal one is ``sent`` to; none if that is none."""
-    equal = [one for one in sent if one.event == packet.event]
-    if not equal:
-        return [packet]
-    places = tuple(at for at in packet.places if not any(at in one.places for one in equal))
-    return [packet._replace(places=places)] if places else []

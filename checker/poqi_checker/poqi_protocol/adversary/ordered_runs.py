@@ -71,22 +71,25 @@ def play_in_order(instance: Instance, properties: Sequence[Property], random: Ra
     """
     run = instance.run("rounds", ())
     player = Player(run, properties)
-    rounds = OrderedRounds(_CheckedRules(run), instance.honest)
+    rounds = OrderedRounds(_CheckedRules(run), instance.honest, keeps_copies=True)
     liars = _Liars(rounds, instance, random)
     move = rounds.begin_round(rounds.start, rounds.rules)
-    while not player.is_cut_off:
+    while not (player.is_cut_off or rounds.has_met_round_end):
         player.follow(rounds.list_events(move))
         world = move.world
         if (lie := liars.choose(world)) is not None:
             move = rounds.broadcast(world, lie)
         elif world.due:
             move = rounds.deliver(world, random.choice(rounds.list_deliverable(world)))
-        elif (move := rounds.begin_round(world, rounds.rules)).world != world:
+        elif moves := [
+            one for one in rounds.list_beginnings(world, rounds.rules) if one.world != world
+        ]:
+            move = moves[0] if len(moves) == 1 else random.choice(moves)
             player.next_round()
         elif (lie := liars.choose(world, is_at_rest=True)) is not None:
             move = rounds.broadcast(world, lie)
         else:
-            if rounds.is_within_limits(world):
+            if rounds.is_within_limits(world) and not rounds.has_met_round_end:
                 player.judge_end()
             break
     played = player.result()

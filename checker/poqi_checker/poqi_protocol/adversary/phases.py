@@ -17,17 +17,20 @@ from random import Random
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.inputs import Inputs
 from poqi_checker.poqi_protocol.adversary.player import Player
+from poqi_checker.poqi_protocol.assumptions.timers import are_timers_edited
 from poqi_core.config import Config
 from poqi_core.messages.events import Event, Received, RoundEnded
 from poqi_core.messages.message_types import EVIDENCE_MESSAGES, LABEL_MESSAGES, Message, Relay
 from poqi_core.node.state import NodeState, finished
 from poqi_core.node.step_outputs import IgnoredEvent, Send
-from poqi_core.protocols.running_timers import collection_timer, time_out
+from poqi_core.protocols.running_timers import added_timers, collection_timer, time_out
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_traces.effects import is_only_answered
 
 _KINDS = (*LABEL_MESSAGES, *EVIDENCE_MESSAGES, Relay)
 
+_ADDED_EARLY = 0.4
+"""The probability with which an added timer expires before the other timers."""
 _MOST_REPEATS = 3
 """How often one lie or timer may have an effect on a node.  Edited rules may never tire of it."""
 
@@ -99,6 +102,7 @@ class _PhasedRun:
         kinds = self._random.sample(_KINDS, len(_KINDS))
         self._places: dict[type, int] = {kind: place for place, kind in enumerate(kinds)}
         self._in_transit: dict[int, list[Received]] = {node: [] for node in self._nodes}
+        self._has_added_timers = are_timers_edited(self._config)
         self._repeats = Counter[tuple[int, Event]]()
 
     def play(self) -> None:
@@ -108,17 +112,20 @@ class _PhasedRun:
 
     def _asynchronously(self) -> bool:
         """Do the first thing that moves the run on; return False if there is none."""
-        if self._sweep(Timing.NOW) or self._expire(collection_timer) or self._sweep(Timing.LATE):
+        if self._sweep(Timing.NOW) or self._expire_added(_ADDED_EARLY):
+            return True
+        if self._expire(collection_timer) or self._sweep(Timing.LATE):
             return True
         self._judge()
         adversary, states = self._adversary, self._states
         if adversary.has_had_its_time(states) and adversary.relent(states):
             return True
-        return self._expire(time_out) or adversary.relent(states)
+        return self._expire(time_out) or self._expire_added(1) or adversary.relent(states)
 
     def _in_rounds(self) -> bool:
         """Play a round, in which timers and all honest messages are due; False after the last."""
         before = len(self._player.deliveries)
+        self._expire_added(_ADDED_EARLY)
         for node in self._nodes:
             while self._turn(node, [one.event for one in self._execution.pending(node)]):
                 pass
@@ -186,6 +193,14 @@ class _PhasedRun:
                 has_moved |= self._deliver(node, timer(self._config, state))
             if has_moved and is_enough:
                 break
+        return has_moved
+
+    def _expire_added(self, chance: float) -> bool:
+        """Let each added timer expire with this ``chance``, if it can; return whether any has."""
+        has_moved = False
+        for node in self._nodes if self._has_added_timers else ():
+            for timer in added_timers(self._config, self._states[node]):
+                has_moved |= self._random.random() < chance and self._deliver(node, timer)
         return has_moved
 
     def _deliver(self, node: int, event: Event) -> bool:

@@ -14,6 +14,7 @@ from poqi_checker.budget import count_work
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.adversary.player import Player
+from poqi_checker.poqi_protocol.assumptions.timers import are_timers_edited
 from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_core.messages.events import Event, Received
 from poqi_core.messages.message_types import (
@@ -28,6 +29,7 @@ from poqi_core.messages.message_types import (
     SignedPrediction,
 )
 from poqi_core.node.state import NodeState, finished
+from poqi_core.protocols.running_timers import added_timers
 from poqi_core.runs.endless_runs import (
     GlobalState,
     confirmed_shift,
@@ -37,7 +39,7 @@ from poqi_core.runs.endless_runs import (
     shift_between,
     split_ballots,
 )
-from poqi_core.runs.partial_synchrony import TIMEOUT, MessageInFlight, has_effect
+from poqi_core.runs.partial_synchrony import COLLECTION, TIMEOUT, MessageInFlight, has_effect
 from poqi_core.runs.run import Delivery, Loop, Run
 
 _WORK_OF_A_TICK = 100
@@ -161,6 +163,8 @@ class TimelyRun:
         self._seen: dict[GlobalState, list[tuple[int, list[int]]]] = {}
         """Each global state so far without its ballots -> its times, each with these ballots."""
         self._false_loops = 0
+        self._has_added_timers = are_timers_edited(run.config)
+        self._added_length = (1, COLLECTION, TIMEOUT)[length % 3]
         for delivery in run.deliveries[:length]:
             self._perform(delivery)
 
@@ -217,6 +221,11 @@ class TimelyRun:
         for node, timers in list(self._clock.timers.items()):
             if timers.started == 0 and self._clock.time == self._habits.first_timeouts[node]:
                 self._deliver(node, timers.time_out)
+        for node in self._run.honest if self._has_added_timers else ():
+            # Its length is unknown.  A fixed one keeps the run able to repeat.
+            if self._clock.time % self._added_length == 0:
+                for timer in added_timers(self._run.config, self._states[node]):
+                    self._deliver(node, timer)
         for _ in range(4 * len(self._states) * len(self._run.predicted)):
             self._deliver_quick_messages()
             others = list(self._clock.due(self._states))

@@ -27,14 +27,11 @@ from poqi_checker.poqi_protocol.assumptions.other_views import move_to_view, pro
 from poqi_checker.poqi_protocol.assumptions.tested_step import step
 from poqi_core.config import Config
 from poqi_core.messages.events import (
-    BallotCollectionClosed,
     BallotTimeOut,
-    CollectionClosed,
     Event,
     Received,
     RoundEnded,
     Sample,
-    TimeOut,
 )
 from poqi_core.messages.message_content import (
     MessageContent,
@@ -58,12 +55,15 @@ from poqi_core.misbehaviour import without_reward
 from poqi_core.node.message_validity import returns_to_sender
 from poqi_core.node.state import NodeState, awaited_sample, finished, initial
 from poqi_core.node.step_outputs import Decided, Output, Send
+from poqi_core.protocols.running_timers import added_timers, collection_timer, time_out
 
 LABELS = 3
 """The number of different labels in the random messages."""
 
 _EVENTS = 1500
 """The number of random events per test, which takes about a tenth of a second."""
+_ADDED_TIMER = 0.1
+"""The probability with which an added timer expires after an event."""
 _IN_A_WALK = 100
 """The maximum number of events per sample in one random walk."""
 _TO_BEGIN = 5
@@ -99,6 +99,7 @@ class Walk(ABC):
         self._drawn: dict[tuple[int, ...], int] = {}
         # A generator of their own, so that an added field changes no other draw.
         self._for_open_fields = Random(repr((self.node, view, self._labels)))
+        self._for_timers = Random(repr((view, self.node, self._labels)))
 
     @property
     def own(self) -> Label:
@@ -120,6 +121,13 @@ class Walk(ABC):
             for event in following:
                 self.happened += 1
                 yield self.vary(event) if isinstance(event, Received) else event
+                yield from self._draw_added_timers()
+
+    def _draw_added_timers(self) -> Iterator[Event]:
+        for timer in added_timers(self.config, self.state):
+            if self._for_timers.random() < _ADDED_TIMER:
+                if step(self.config, self.state, timer)[0] != self.state:
+                    yield timer
 
     def vary(self, lie: Received) -> Received:
         """Return ``lie`` with drawn values for the open fields that a search may vary."""
@@ -186,7 +194,7 @@ class WalkInViews(Walk):
     def _next_events(self) -> Iterator[Event]:
         random, view = self._random, self.state.view
         if random.random() < 0.05:
-            yield random.choice((TimeOut, CollectionClosed))(view)
+            yield random.choice((time_out, collection_timer))(self.config, self.state)
             return
         if self.config.votes_on_other_views and random.random() < 0.05:
             label = random.randrange(LABELS)
@@ -268,13 +276,12 @@ class WalkInBallots(Walk):
     def _next_events(self) -> Iterator[Event]:
         random, sample, ballot = self._random, self.state.sample, self.state.ballots.ballot
         if random.random() < 0.15:
-            yield random.choice(
-                (
-                    BallotTimeOut(sample, ballot),
-                    BallotTimeOut(sample, ballot, again=True),
-                    BallotCollectionClosed(sample, ballot),
-                )
-            )
+            timeout = time_out(self.config, self.state)
+            both = [
+                replace(timeout, again=again) if isinstance(timeout, BallotTimeOut) else timeout
+                for again in (False, True)
+            ]
+            yield random.choice((*both, collection_timer(self.config, self.state)))
             return
         form = self._next_type(_ACCEPT.stop + 1, sample, ballot)
         about = max(0, ballot + random.choice((0,) * 8 + (1, -1)))

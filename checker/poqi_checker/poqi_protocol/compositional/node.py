@@ -12,19 +12,21 @@ transition per message (``docs/design/engine-composed.md``).
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple, TypeAlias, cast
 
 from poqi_checker.budget import check_budget
 from poqi_checker.poqi_protocol.assumptions.added_messages import contents, message_of
+from poqi_checker.poqi_protocol.assumptions.timers import are_timers_edited, name_edited_timer
 from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_core.config import Config
 from poqi_core.messages.events import CollectionClosed, Event, Received, Sample, TimeOut
 from poqi_core.messages.message_content import MessageContent, content_of, exchanged
-from poqi_core.messages.message_types import LABEL_MESSAGES, view_of
+from poqi_core.messages.message_types import LABEL_MESSAGES, Message, view_of
 from poqi_core.messages.prediction import Label
 from poqi_core.node.counted_messages import Tally
 from poqi_core.node.state import NodeState, initial
 from poqi_core.node.step_outputs import Decided, Output, Send
+from poqi_core.protocols.running_timers import running_timers
 from poqi_core.step import step
 from poqi_traces.effects import has_effect, results_in
 
@@ -255,8 +257,12 @@ def tabulate(config: Config, labels: int, *, is_primary: bool, remembers_proposa
     with a later sample.
 
     Raises:
-        NoAutomatonError: edited rules give the node too many states, or it ignores its model.
+        NoAutomatonError: edited rules give the node too many states or other timers, or it
+            sends a message twice, or ignores its model.
     """
+    if are_timers_edited(config):
+        # An automaton stands for every view, but is derived from the timers of the first.
+        raise NoAutomatonError(f"a single view has no place for {name_edited_timer(config)}")
     in_a_view = within_a_view(config, remembers_proposal=remembers_proposal)
     return _tabulated(in_a_view, labels, is_primary=is_primary)
 
@@ -312,6 +318,7 @@ class _Tabulation:
     def _after(self, node: NodeInView, reaction: _Reaction) -> NodeInView:
         """Return the state of ``node`` after ``reaction``, including the newly sent messages."""
         sent, to_itself = set(node.sent), set(node.sent_to_itself)
+        addressed: set[tuple[int, Message]] = set()
         for output in reaction.outputs:
             if not isinstance(output, Send) or not isinstance(output.message, LABEL_MESSAGES):
                 continue
@@ -320,15 +327,23 @@ class _Tabulation:
                 assert content is not None
                 if self._node in output.recipients:
                     to_itself.add(content)
-                peers = set(output.recipients) - {self._node}
-                if _PRIMARY in peers:
-                    sent.add(Sent(content, True))
-                if peers - {_PRIMARY}:
-                    sent.add(Sent(content, False))
+                new = {
+                    Sent(content, peer == _PRIMARY)
+                    for peer in output.recipients
+                    if peer != self._node
+                }
+                copies = {(peer, output.message) for peer in output.recipients}
+                if new & node.sent or copies & addressed:
+                    name = type(output.message).__name__
+                    raise NoAutomatonError(f"a node sends the same {name} twice in a view")
+                sent |= new
+                addressed |= copies
         return NodeInView(reaction.state, frozenset(sent), sent_to_itself=frozenset(to_itself))
 
     def _edges_from(self, node: NodeInView) -> Iterator[RoleEdge]:
-        for timer in (Sample(0, 0), TimeOut(0), CollectionClosed(0)):
+        timers = cast("tuple[ViewEvent, ...]", running_timers(self._config, node.state))
+        for timer in (Sample(0, 0), *reversed(timers)):
+            assert not isinstance(timer, MessageArrival)
             reaction = self._deliver(node.state, timer)
             if reaction is not None:
                 yield self._edge(node, Guard(None), (timer,), reaction)

@@ -36,7 +36,14 @@ from poqi_checker.poqi_protocol.conformance.invariant import (
 from poqi_checker.poqi_protocol.conformance.layout import MOST_PROOFS
 from poqi_checker.poqi_protocol.conformance.obligations import STEP_MODULE, Transition
 from poqi_core.config import Config
-from poqi_core.messages.events import BallotCollectionClosed, BallotTimeOut, Event, Received, Sample
+from poqi_core.messages.events import (
+    BallotCollectionClosed,
+    BallotTimeOut,
+    Event,
+    Received,
+    Sample,
+    Timers,
+)
 from poqi_core.messages.message_types import (
     EVIDENCE_MESSAGES,
     BallotChange,
@@ -53,6 +60,7 @@ from poqi_core.messages.prediction import LabelOrBatch
 from poqi_core.node.node_in_step import Node
 from poqi_core.node.reasons_to_ignore import Reason
 from poqi_core.node.state import NodeState, awaited_sample
+from poqi_core.protocols.protocol_choice import protocol_of
 from poqi_core.protocols.running_timers import collection_timer, time_out
 
 HANDLE = "_handle"
@@ -193,6 +201,13 @@ def state_summary(config: Config, state: NodeState) -> StateSummary:
     )
 
 
+_OTHER_TIMERS = tuple(
+    (place, f"run no timer `{name}`, which the proof does not know")
+    for place, name in enumerate(Timers._fields)
+    if name not in ("collection", "time_out")
+)
+
+
 def _of_details(config: Config, state: NodeState) -> Duties:
     """Yield what the summary of a state leaves out, but the code needs for its duties."""
     log = state.ballots
@@ -200,6 +215,10 @@ def _of_details(config: Config, state: NodeState) -> Duties:
     runs_collection = isinstance(collection_timer(config, state), BallotCollectionClosed)
     runs_time_out = isinstance(time_out(config, state), BallotTimeOut)
     yield Duty("run a ballot's collection and timeout", runs_collection and runs_time_out)
+    # The argument counts on the lengths of these two timers, and knows no other.
+    timers = protocol_of(config).timers(config, state)
+    for place, name in _OTHER_TIMERS:
+        yield Duty(name, timers[place] is None)
     # The summary has NONE for a peer without an answer.
     for answered in state.answered:
         yield Duty("note answers only about samples that exist", answered.sample >= 0)

@@ -1,7 +1,7 @@
 """Observers: what properties see of a node, such as its decisions and signed messages.
 
 The properties themselves are in ``poqi_core/properties.py``.  A new property needs no change here,
-unless it depends on an output type missing from :data:`OBSERVED_OUTPUTS`.
+and neither does a new type of output.
 """
 
 from collections.abc import Collection, Hashable, Iterable, Sequence
@@ -14,24 +14,11 @@ from poqi_core.history import Facet, Record, extend_record
 from poqi_core.messages.message_types import Message
 from poqi_core.misbehaviour import without_reward
 from poqi_core.node.state import NodeState
-from poqi_core.node.step_outputs import (
-    Conflicted,
-    Decided,
-    Output,
-    Passed,
-    Rejected,
-    RewardsSoFar,
-    Send,
-    Settled,
-    Undecided,
-)
+from poqi_core.node.step_outputs import AppliedRule, IgnoredEvent, Output
 from poqi_core.properties import Property
 
-OBSERVED_OUTPUTS: tuple[type[Output], ...] = (
-    *(Settled, Decided, Rejected, Passed, Conflicted),
-    RewardsSoFar,  # Emitted only by nodes that buffer early messages.
-)
-"""The output types that properties can observe, apart from messages."""
+REMARKS: tuple[type[Output], ...] = AppliedRule, IgnoredEvent
+"""The outputs that no property can observe."""
 
 
 class Facts(NamedTuple):
@@ -76,16 +63,10 @@ def _has_repeat(entries: Sequence[Hashable]) -> bool:
 
 
 def observed_outputs(
-    outputs: Iterable[Output], types: tuple[type[Output], ...]
+    outputs: Iterable[Output], hidden: tuple[type[Output], ...]
 ) -> tuple[Output, ...]:
-    """Return the ``outputs`` that properties can observe."""
-    return tuple(
-        [
-            output
-            for output in outputs
-            if isinstance(output, types) or (isinstance(output, Undecided) and output.agreed)
-        ]
-    )
+    """Return the ``outputs`` that properties can observe: all but those of the ``hidden`` types."""
+    return tuple([output for output in outputs if not isinstance(output, hidden)])
 
 
 class PropertyObserver(Observer[Facts, Seen], Protocol[Seen]):

@@ -30,7 +30,7 @@ class SharedRounds:
         """Return the tables for the next case."""
         instance = system.instance
         bounds = replace(instance, predicted=())
-        setting = bounds, instance.byzantine, network, system.names_signers, system.observed_types
+        setting = bounds, instance.byzantine, network, system.names_signers, system.hidden_types
         states = sum(len(rounds.following) for rounds in self._rounds.values())
         is_full = self._rules is not None and states + len(self._rules.states) > MOST_STATES
         if setting != self._setting or is_full:

@@ -50,7 +50,7 @@ from poqi_core.config import Config
 from poqi_core.history import Facet
 from poqi_core.messages.events import Event, Received, Sample
 from poqi_core.node.state import NodeState, awaited_sample
-from poqi_core.protocols.running_timers import duration, time_out
+from poqi_core.protocols.running_timers import duration, running_timers
 from poqi_core.runs.run import Run
 
 WORK = 1_000_000
@@ -166,7 +166,8 @@ class _TracedRuns:
                     replace(run, config=config).initial_state(node)
                 for state, in_state in groupby(steps, itemgetter(1)):
                     awaited_sample(state)
-                    duration(time_out(config, state))
+                    for timer in running_timers(config, state):
+                        duration(timer)
                     for _, _, event in in_state:
                         checked_step(config, state, event)
         self._new.clear()
@@ -191,6 +192,6 @@ class _WatchedRules(SharedRules):
 def _list_expired_timers(search: StateSetSearch) -> Iterator[tuple[NodeState, Event]]:
     rules = search.nodes.events.rules
     for here, _ in search.nodes.locals.values:
-        for event in map(rules.events.values.__getitem__, here.due):
+        for event in map(rules.events.values.__getitem__, here.due | here.uncertain):
             if not isinstance(event, Received | Sample) and rules.is_within_limits(here.state):
                 yield rules.states.values[here.state], event
