@@ -103,7 +103,7 @@ def test_a_timer_expires_with_the_fields_that_it_has(kind, options, monkeypatch)
 @pytest.mark.parametrize("options", list_searches())
 def test_a_timer_that_is_none_never_expires(options, monkeypatch) -> None:
     add_timer(monkeypatch, WRONG, timers=("None, None", "TimeOut(0)"))
-    assert search(idle(**options)) is Status.HOLDS
+    assert search(idle(**options)) is Status.VACUOUS  # Nobody decides.
 
 
 @pytest.mark.parametrize("options", list_searches())

@@ -28,7 +28,7 @@ from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Status
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_core import history
-from poqi_core.protocols import broadcast, hardened
+from poqi_core.protocols import broadcast, hardened, published
 from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS
 from poqi_core.runs.faults_and_networks import NONE, SILENCE
 from poqi_traces.common_order import find_disorder

@@ -14,7 +14,7 @@ from poqi_core.history import Facet, Record, extend_record
 from poqi_core.messages.message_types import Message
 from poqi_core.misbehaviour import without_reward
 from poqi_core.node.state import NodeState
-from poqi_core.node.step_outputs import AppliedRule, IgnoredEvent, Output
+from poqi_core.node.step_outputs import AppliedRule, IgnoredEvent, Output, Send
 from poqi_core.properties import Property
 
 REMARKS: tuple[type[Output], ...] = AppliedRule, IgnoredEvent
