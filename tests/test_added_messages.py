@@ -80,6 +80,31 @@ def test_most_random_runs_send_a_new_type_of_the_published_protocol(tmp_path: Pa
     assert runs["Nudge"] > 16
 
 
+def test_a_message_needs_the_field_sample_only_if_messages_name_it(tmp_path: Path) -> None:
+    new = f"{NUDGE}    node: int\n    view: int\n\n\nLabelMessage: TypeAlias = Nudge |"
+    copy_with(tmp_path, TYPES, ("EvidenceMessage: ", "LabelMessage: TypeAlias =", new))
+    handler = "on_decision(node, message)\n    return on_time_out(node)\n"
+    edit_file(
+        tmp_path,
+        PUBLISHED,
+        ("", "    Decision,\n", "    Decision,\n    Nudge,\n"),
+        ("def _handle_message", "on_decision(node, message)\n", handler),
+        (
+            "def _commit(",
+            "    node.send(",
+            "    node.send(Nudge(node.id, node.state.view))\n    node.send(",
+        ),
+    )
+    check = ["check", "-n", "4", "-f", "1", "--network", "rounds", "--predictions", "AAB?,BBB?"]
+    check += ["--property", "agreement", "--first", "--workers", "1", "--trace", "out.itf.json"]
+    assert run_with(tmp_path, "poqi", *check).status == 1
+    assert "nudge" in run_with(tmp_path, "poqi", "show", "out.itf.json").out
+    replayed = run_with(tmp_path, "poqi", "replay", "out.itf.json", "--reading", "reward=set")
+    assert replayed.status in (0, 1), replayed.err
+    refused = run_with(tmp_path, "poqi", *check, "--reading", "name_sample=yes")
+    assert (refused.status, "give it the field sample" in refused.err) == (2, True)
+
+
 def test_liars_send_new_types_and_votes_with_new_fields_in_ballots(tmp_path: Path) -> None:
     fields = "    node: int\n    sample: int\n    ballot: int\n"
     new = f"{NUDGE}{fields}\n\nEvidenceMessage: TypeAlias = Nudge |"

@@ -43,7 +43,7 @@ class Translator:
         message: Message = event.message
         if event.sender in run.running:
             message = self._sent.get((event.sender, content_of(message)), message)
-        elif event.message.sample == UNNAMED or not run.config.names_samples:
+        elif not run.config.names_samples or getattr(message, "sample", UNNAMED) == UNNAMED:
             # A liar names the sample for which its receiver would count the message.
             sample = run.config.named(self._ongoing.states[recorded.node].sample)
             message = with_value(message, "sample", sample)

@@ -30,7 +30,7 @@ SEARCHES = {
     "rounds": (by_all_nodes, asked(**SMALL, network="rounds", engine="reduced")),
     "ordered": (by_ordered_search, asked(**SMALL, network="ordered")),
     "hardened": (by_all_nodes, asked(readings=HARDENED, nodes=3, case="AA?", ballots=1)),
-    "evidence": (by_evidence, asked(readings=HARDENED, case="AAA?", ballots=1)),
+    "evidence": (by_evidence, asked(readings=HARDENED, nodes=3, case="AA?", ballots=1)),
     "synchronous": (
         by_all_nodes,
         asked(readings=SYNCHRONOUS, nodes=3, case="AB?", network="rounds", adversary_labels=1),

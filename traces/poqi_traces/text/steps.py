@@ -150,7 +150,7 @@ def message_in_words(message: Message, sender: int, *, in_letters: bool = False)
     and a replay compares it, so it must not change.
     """
     spell = evidence_letters if in_letters else evidence_in_words
-    if isinstance(message, LabelMessage) and message.sample != UNNAMED:
+    if isinstance(message, LabelMessage) and getattr(message, "sample", UNNAMED) != UNNAMED:
         unnamed = message_in_words(replace(message, sample=UNNAMED), sender)
         return f"{unnamed}, sample {message.sample}"
     name = name_in_words(type(message))

@@ -111,7 +111,8 @@ class ExpandedRun:
                 continue
             for message in self.execution.signed[sender]:
                 assert isinstance(message, LABEL_MESSAGES)
-                is_current = (view_of(message), message.sample) == (self._view, sample)
+                named = getattr(message, "sample", sample)  # An added type may name none.
+                is_current = (view_of(message), named) == (self._view, sample)
                 if is_current and content_of(message) == event.content:
                     received = Received(sender, message)
                     if self.execution.why_impossible(Delivery(node, received)) is None:
