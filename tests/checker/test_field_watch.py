@@ -9,6 +9,7 @@ from types import MemberDescriptorType
 import pytest
 
 from poqi_checker.field_watch import FieldReadError, WatchedField, unwatched, watching_fields
+from poqi_checker.poqi_protocol.results.attributes import list_attributes
 from poqi_checker.poqi_protocol.results.cache import running_code
 from poqi_common import core_edits
 from poqi_core.messages.message_types import Commit
@@ -97,10 +98,11 @@ def test_a_test_of_a_premise_is_not_watched() -> None:
 
 
 def test_a_watch_is_no_edit_and_leaves_nothing_behind() -> None:
-    before, digest = dict(vars(Commit)), running_code()
+    before, digest, attributes = dict(vars(Commit)), running_code(), list_attributes(LIE)
     with watching_fields([REWARD]):
         assert vars(Commit)["reward"] is not before["reward"]
         assert (core_edits.edited_rules(), running_code()) == ((), digest)
+        assert list_attributes(LIE) == attributes
         assert core_edits.digest_core() == core_edits.read_shipped_digests()
     assert all(vars(Commit)[name] is member for name, member in before.items())
 

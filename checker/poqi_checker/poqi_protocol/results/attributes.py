@@ -11,6 +11,7 @@ from logging import Logger
 from types import MemberDescriptorType
 
 from poqi_common.source import ANNOTATION_METHODS, is_of_python, is_reserved
+from poqi_common.watching_members import members_of
 
 _OF_EVERY_LOGGER = frozenset({*vars(Logger("")), "manager"})
 _NOT_OF_THE_PROGRAM = *ANNOTATION_METHODS, "__firstlineno__", "__loader__", "__objclass__"
@@ -28,7 +29,7 @@ def list_attributes(owner: object) -> list[tuple[str, object]]:
 
 def _read_slots(owner: object) -> Iterator[tuple[str, object]]:
     for cls in type(owner).__mro__:
-        members = dict(vars(cls)) if "__slots__" in vars(cls) else {}
+        members = members_of(cls) if "__slots__" in vars(cls) else {}
         for name, slot in members.items():
             if isinstance(slot, MemberDescriptorType):
                 with suppress(AttributeError):  # The slot is empty.
