@@ -8,7 +8,7 @@ import pytest
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
-from poqi_checker.poqi_protocol.compositional.premises import broken_premise
+from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rules
 from poqi_checker.poqi_protocol.conformance.summaries import assumed_of
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_checker.verdict import Verdict
@@ -185,7 +185,7 @@ def test_random_runs_let_an_added_timer_expire(network, monkeypatch) -> None:
 @pytest.mark.slow
 def test_the_search_by_views_steps_aside_and_names_the_timer(monkeypatch) -> None:
     add_timer(monkeypatch)
-    assert f"the timer {GRACE}" in broken_premise(Config(4, 1, samples=1))
+    assert f"the timer {GRACE}" in obstacle_in_rules(Config(4, 1, samples=1))
 
 
 @pytest.mark.slow

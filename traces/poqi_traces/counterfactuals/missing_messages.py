@@ -163,7 +163,9 @@ class MissingMessageTests:
         return [
             index
             for index, (delivery, before, after, _, _) in enumerate(self._steps)
-            if delivery.event == TimeOut(view) and after != before
+            if isinstance(delivery.event, TimeOut)
+            and delivery.event.view == view
+            and after != before
             if self._state(late.sender, index).view < view
         ]
 

@@ -9,10 +9,9 @@ from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from itertools import islice
 
-from poqi_core.messages.events import Received
+from poqi_core.messages.events import Received, RoundEnded, Timer
 from poqi_core.messages.message_types import DecisionProof
 from poqi_core.properties import Property
-from poqi_core.protocols.running_timers import TIME_OUTS
 from poqi_core.runs.endless_runs import steps_of_loop
 from poqi_core.runs.possible_events import ExecutedStep, Execution
 from poqi_core.runs.run import Run
@@ -188,10 +187,12 @@ class _Tests:
         execution, found = Execution(self._run), []
         for index, delivery in enumerate(self._run.deliveries):
             execution.advance_to(delivery.round)
-            if isinstance(delivery.event, TIME_OUTS) and execution.rounds is not None:
-                if (delivery.node, delivery.event, True) not in execution.rounds.due():
-                    found.append(index)
+            rounds, event = execution.rounds, delivery.event
+            losses = 0 if rounds is None else rounds.losses
             execution.perform(delivery)
+            if isinstance(event, Timer) and not isinstance(event, RoundEnded):
+                if rounds is not None and rounds.losses < losses:
+                    found.append(index)
         return found
 
     def delays(self) -> None:

@@ -29,7 +29,7 @@ from poqi_core.messages.quoted_signatures import statements
 from poqi_core.node.early_messages import can_affect
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import Output, Send
-from poqi_core.protocols.running_timers import collection_timer, time_out
+from poqi_core.protocols.running_timers import duration, running_timers
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.poqi_run import PoqiRun
@@ -194,12 +194,12 @@ class ReplayWithStandIns(GuidedReplay):
                     leaves = isinstance(message, ViewChange | BallotChange)
                     (leaving if leaves else going_on).append(one)
         timers = (
-            Delivery(node, timer(config, states[node]))
-            for timer in (collection_timer, time_out)
+            Delivery(node, timer)
             for node in active
+            for timer in running_timers(config, states[node])
         )
         self._spend()
-        for option in (*going_on, *leaving, *timers):
+        for option in (*going_on, *leaving, *sorted(timers, key=lambda one: duration(one.event))):
             after, outputs = trial.effect(option)
             is_too_far = _is_past(after, wanted.message) and not _sends(
                 option.node, outputs, wanted

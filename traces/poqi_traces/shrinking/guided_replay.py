@@ -13,7 +13,7 @@ from poqi_core.messages.message_content import with_value
 from poqi_core.messages.message_types import ACCEPTING, Message, Relay
 from poqi_core.messages.prediction import Batch, label_of
 from poqi_core.node.step_outputs import Send
-from poqi_core.protocols.running_timers import time_out
+from poqi_core.protocols.running_timers import added_timers, time_out
 from poqi_core.runs.lock_step_rounds import waits
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Delivery, Run
@@ -154,7 +154,7 @@ class GuidedReplay:
                 rows = plan.predicted_by_sample
                 label = rows[index].get(planned.node) if 0 <= index < len(rows) else None
                 return event if label in (None, label_of(own)) else Sample(index, label)
-            case BallotTimeOut(sample, ballot):
+            case BallotTimeOut(sample, ballot) if event not in added_timers(plan.config, state):
                 is_current = (sample, ballot) == (state.sample, state.ballots.ballot)
                 return time_out(plan.config, state) if is_current else event
             case Received(sender, message) if sender in plan.running:

@@ -11,7 +11,7 @@ from functools import partial
 from statistics import mode
 from typing import NamedTuple, TypeAlias
 
-from poqi_core.messages.events import BallotCollectionClosed, Crash, Event, Received, Sample
+from poqi_core.messages.events import Crash, Event, Received, Sample
 from poqi_core.messages.message_types import (
     LABEL_MESSAGES,
     UNNAMED,
@@ -23,7 +23,9 @@ from poqi_core.messages.message_types import (
     view_of,
 )
 from poqi_core.messages.prediction import ABSTAINS, Label
+from poqi_core.node.state import BallotLog, initial
 from poqi_core.node.step_outputs import Send
+from poqi_core.protocols.running_timers import collection_timer
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.shrinking.freedom import Freedom
@@ -314,7 +316,10 @@ def _with_true_leaders(run: Run) -> Iterator[Delivery]:
         leader = run.config.leader(sample, ballot)
         if leader != proposal.leader and leader in run.honest:
             signed = [Received(one.node, one) for one in proposal.evidence if one.node != leader]
-            closed = BallotCollectionClosed(sample, ballot)
+            leading = initial(run.config, leader)._replace(
+                sample=sample, ballots=BallotLog(ballot=ballot)
+            )
+            closed = collection_timer(run.config, leading)
             events: list[Event] = [Sample(sample, 0), *signed, closed]
             yield from (Delivery(leader, event, delivery.round) for event in events)
         yield delivery._replace(event=Received(leader, replace(proposal, leader=leader)))

@@ -30,7 +30,6 @@ from poqi_core.messages.events import (
     BallotTimeOut,
     Event,
     Received,
-    RoundEnded,
     Sample,
 )
 from poqi_core.messages.message_content import (
@@ -55,7 +54,7 @@ from poqi_core.misbehaviour import without_reward
 from poqi_core.node.message_validity import returns_to_sender
 from poqi_core.node.state import NodeState, awaited_sample, finished, initial
 from poqi_core.node.step_outputs import Decided, Output, Send
-from poqi_core.protocols.running_timers import added_timers, collection_timer, time_out
+from poqi_core.protocols.running_timers import added_timers, collection_timer, round_end, time_out
 
 LABELS = 3
 """The number of different labels in the random messages."""
@@ -374,9 +373,9 @@ class WalkInRounds(Walk):
     """A random walk of a node in the protocol that broadcasts predictions in lock-step rounds."""
 
     def _next_events(self) -> Iterator[Event]:
-        random, sample, number = self._random, self.state.sample, self.state.broadcast.round
+        random, sample = self._random, self.state.sample
         if random.random() < 0.3:
-            yield RoundEnded(sample, number)
+            yield from filter(None, [round_end(self.config, self.state)])
             return
         author = random.randrange(self.config.nodes)
         prediction = SignedPrediction(author, sample, random.randrange(LABELS))

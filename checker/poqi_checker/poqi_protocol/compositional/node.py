@@ -16,7 +16,6 @@ from typing import NamedTuple, TypeAlias, cast
 
 from poqi_checker.budget import check_budget
 from poqi_checker.poqi_protocol.assumptions.added_messages import contents, message_of
-from poqi_checker.poqi_protocol.assumptions.timers import are_timers_edited, name_edited_timer
 from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_core.config import Config
 from poqi_core.messages.events import CollectionClosed, Event, Received, Sample, TimeOut
@@ -257,12 +256,9 @@ def tabulate(config: Config, labels: int, *, is_primary: bool, remembers_proposa
     with a later sample.
 
     Raises:
-        NoAutomatonError: edited rules give the node too many states or other timers, or it
-            sends a message twice, or ignores its model.
+        NoAutomatonError: edited rules give the node too many states, or it sends a message twice,
+            or ignores its model.
     """
-    if are_timers_edited(config):
-        # An automaton stands for every view, but is derived from the timers of the first.
-        raise NoAutomatonError(f"a single view has no place for {name_edited_timer(config)}")
     in_a_view = within_a_view(config, remembers_proposal=remembers_proposal)
     return _tabulated(in_a_view, labels, is_primary=is_primary)
 

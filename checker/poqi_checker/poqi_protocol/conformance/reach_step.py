@@ -17,7 +17,7 @@ from poqi_checker.poqi_protocol.conformance.invariant import (
 from poqi_checker.poqi_protocol.conformance.obligations import failure_of
 from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_core.config import Config
-from poqi_core.messages.events import BallotTimeOut, Event, Received, RoundEnded, Sample
+from poqi_core.messages.events import BallotTimeOut, Event, Received, Sample
 from poqi_core.messages.message_types import (
     BallotChange,
     Evidence,
@@ -30,6 +30,7 @@ from poqi_core.messages.message_types import (
     author,
 )
 from poqi_core.node.state import BallotLog, NodeState, initial
+from poqi_core.protocols.running_timers import round_end, time_out
 from poqi_core.step import step
 
 
@@ -119,10 +120,12 @@ def _events_towards(config: Config, aim: NodeState) -> Iterator[Event]:
         )
     elif log.ballot:
         yield from enter(log.ballot - 1)
-        yield BallotTimeOut(sample, log.ballot - 1)
+        timeout = time_out(config, aim._replace(ballots=log._replace(ballot=log.ballot - 1)))
+        yield replace(timeout, again=False) if isinstance(timeout, BallotTimeOut) else timeout
     yield from received([*log.changes, *log.collected])
     for number in range(aim.broadcast.round):
-        yield RoundEnded(sample, number)
+        in_round = aim._replace(broadcast=aim.broadcast._replace(round=number))
+        yield from filter(None, [round_end(config, in_round)])
         for node in members(config, aim.broadcast.equivocators) if number == 0 else ():
             both = (SignedPrediction(node, sample, label) for label in (0, 1))
             yield from received(Relay(node, prediction, 1 << node) for prediction in both)
