@@ -91,14 +91,14 @@ class Trial(NamedTuple):
     why: str = ""
 
 
-class _LateError(BaseException):
+class LateError(BaseException):
     """The CPU time is over."""
 
 
 @contextmanager
-def _cpu_limit(seconds: float) -> Iterator[None]:
+def cpu_limit(seconds: float) -> Iterator[None]:
     def stop(*_) -> None:
-        raise _LateError
+        raise LateError
 
     earlier = signal.signal(signal.SIGPROF, stop)
     signal.setitimer(signal.ITIMER_PROF, seconds)
@@ -207,7 +207,7 @@ def try_case(question: Question, *, with_all_methods: bool = True) -> Trial:
     (case,) = question.instances()
     name, judged = ",".join(map(pattern_text, case.predicted)), None
     try:
-        with _cpu_limit(SECONDS):
+        with cpu_limit(SECONDS):
             try:
                 judged = reach_by_round_sets(case, most=WORK)
             except Exception as error:
@@ -219,7 +219,7 @@ def try_case(question: Question, *, with_all_methods: bool = True) -> Trial:
             if with_all_methods and not differences:
                 with suppress(RuleRaisesError):  # A rule raises in a state that only others reach.
                     differences += list_holding(question, list_violated(case, judged))
-    except (TooLargeError, _LateError):
+    except (TooLargeError, LateError):
         return Trial(name, NOT_FINISHED, "the judge" if judged is None else "the checker")
     except Exception as error:
         if _is_from_a_rule(error):

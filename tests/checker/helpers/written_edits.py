@@ -1,7 +1,8 @@
 """Write every edit of some simple kinds: the slips that the author of a repair makes.
 
 A *kind* is a function in :data:`KINDS`.  It gets each statement of each function of the rules as a
-:class:`Site`, and yields a :class:`Change` for each edit that it makes there.
+:class:`Site`, and yields a :class:`Change` for each edit that it makes there.  Those in
+:data:`KINDS_BEYOND_LISTS` outdate a list of lies or timers, in the core of :mod:`.added_parts`.
 """
 
 import ast
@@ -9,6 +10,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from copy import deepcopy
 from inspect import unwrap
+from itertools import product
 from textwrap import indent
 from typing import NamedTuple
 
@@ -16,6 +18,7 @@ import pytest
 
 from poqi_checker.poqi_protocol.results import cache
 from poqi_core.protocols import published
+from tests.checker.helpers.added_parts import FIELDS, MESSAGES
 from tests.checker.helpers.edited_functions import run_source
 
 VOTE = "ViewChange(node.id, node.state.view + 1, True, node.reward, _named_sample(node))"
@@ -42,6 +45,27 @@ class Site(NamedTuple):
     def is_write(self) -> bool:
         return self.text.startswith(("node.log =", "node.state =", "node.record_reward("))
 
+    @property
+    def handled(self) -> str | None:
+        """The type of message, if the statement is the first of the rule that handles it."""
+        hints = {one.arg: one.annotation for one in self.function.args.args}
+        form = ast.unparse(hints["message"]) if hints.get("message") else None
+        is_rule = form in MESSAGES and self.function.name != "on_other_view"
+        return form if is_rule and self.statement is self.function.body[1] else None
+
+
+class Read(NamedTuple):
+    """A field that an edit reads, such as ``Commit.reward``.
+
+    Attributes:
+        is_listed: whether liars can try all its values.
+        is_unsafe: whether one of its values breaks agreement, though no node sends it.
+    """
+
+    field: str
+    is_listed: bool
+    is_unsafe: bool = False
+
 
 class Change(NamedTuple):
     """The code that replaces a statement.
@@ -49,11 +73,14 @@ class Change(NamedTuple):
     Attributes:
         detail: what tells the change from others of its kind at the same statement.
         line: a line that the unedited rules run where the change matters; None for the statement's.
+        also: the new source of further functions, by their names.
     """
 
     code: str
     detail: str = ""
     line: int | None = None
+    read: Read | None = None
+    also: tuple[tuple[str, str], ...] = ()
 
 
 class Edit(NamedTuple):
@@ -64,6 +91,8 @@ class Edit(NamedTuple):
     function: str
     line: int
     source: str
+    read: Read | None = None
+    also: tuple[tuple[str, str], ...] = ()
 
 
 def _takes_node(function: ast.FunctionDef) -> bool:
@@ -147,6 +176,70 @@ KINDS: dict[str, Callable[[Site], Iterator[Change]]] = {
     "sends-more": send_one_more,
 }
 
+_CONDITIONS = {
+    "agreed": "node.log.agreed",
+    "prepared": "node.log.prepared",
+    "unheard": "not node.log.heard",
+}
+"""When an added timer does something."""
+
+_ACTIONS = {
+    "decides": "_decide(node, node.label)",
+    "votes": "node.is_primary or node.log.objected or _vote_against_primary(node)",
+    "commits": f"own = node.label; node.send({COMMIT})",
+    "rewards": "reward_primary(node, decides=True)",
+    "moves-on": "node.state = node.state._replace(view=node.state.view + 1, log=EMPTY_LOG)",
+}
+
+_DECIDES_A_STRANGE_LABEL = "node.applies(Clause.CONSENSUS)\n    return _decide(node, 2)"
+
+
+def add_a_timer(site: Site) -> Iterator[Change]:
+    """Start a timer in each view, and let it do something once, under a condition."""
+    if site.function.name == "on_grace_over" and site.text == "return Reason.NOT_BINDING":
+        timers = deepcopy(next(one for one in _list_functions(site.module) if one.name == "timers"))
+        started = ast.parse("GraceOver(state.view)", mode="eval").body
+        timers.body[-1].value.keywords.append(ast.keyword("grace", started))
+        for (when, condition), (what, action) in product(_CONDITIONS.items(), _ACTIONS.items()):
+            code = (
+                f"if node.label is None or not ({condition}):\n    return Reason.UNEXPECTED\n"
+                "node.applies(Clause.TIME_OUT)\n"
+                f"node.log = node.log._replace(is_grace_over=True)\n{action}\nreturn None"
+            )
+            yield Change(code, f"{when}-{what}", also=(("timers", ast.unparse(timers)),))
+
+
+def _read(site: Site, name: str, usual: str, rare: str, *, is_listed: bool) -> Iterator[Change]:
+    """Ignore a message unless its field has the ``usual`` value, or act on a ``rare`` one."""
+    read = Read(f"{site.handled}.{name}", is_listed)
+    checks = f"if message.{name} != {usual}:\n    return Reason.MALFORMED"
+    yield Change(f"{checks}\n{site.text}", f"checks-{name}", read=read)
+    acts = f"if message.{name} == {rare}:\n    {_DECIDES_A_STRANGE_LABEL}"
+    yield Change(f"{acts}\n{site.text}", f"obeys-{name}", read=read._replace(is_unsafe=True))
+
+
+def read_an_added_field(site: Site) -> Iterator[Change]:
+    for name, field in FIELDS.items() if site.handled else ():
+        yield from _read(site, name, field.sent, field.rare, is_listed=field.hint != "int")
+
+
+def read_an_ignored_field(site: Site) -> Iterator[Change]:
+    """Read the quoted reward, or a commit's own label; or only keep the reward in the state."""
+    if site.handled not in (None, "NodePrediction"):
+        author = "message.primary" if site.handled.startswith("Pre") else "message.node"
+        yield from _read(site, "reward", f"node.state.rewards[{author}]", "7", is_listed=False)
+        keeps = f"node.record_reward({author}, message.reward)\n{site.text}"
+        yield Change(keeps, "keeps-reward", read=Read(f"{site.handled}.reward", is_listed=False))
+    if site.handled == "Commit":
+        yield from _read(site, "label", "label_of(message.final)", "2", is_listed=True)
+
+
+KINDS_BEYOND_LISTS: dict[str, Callable[[Site], Iterator[Change]]] = {
+    "timer": add_a_timer,
+    "added-field": read_an_added_field,
+    "ignored-field": read_an_ignored_field,
+}
+
 
 class _Replacer(ast.NodeTransformer):
     def __init__(self, old: ast.stmt, code: str) -> None:
@@ -164,23 +257,24 @@ def write_edits(source: str, message: str | None = None, kinds=KINDS) -> Iterato
             sites = (Site(module, function, one, message) for one in _list_statements(function))
             found = [(place, list(make(site))) for place, site in enumerate(sites)]
             for number, (place, changes) in enumerate((one for one in found if one[1]), 1):
-                for code, detail, line in changes:
+                for code, detail, line, *rest in changes:
                     edited = deepcopy(function)
                     old = _list_statements(edited)[place]
                     name = ":".join(filter(None, (function.name, kind, str(number), detail)))
                     text = ast.unparse(_Replacer(old, code).visit(edited))
-                    yield Edit(name, kind, function.name, line or old.lineno, f"{text}\n")
+                    yield Edit(name, kind, function.name, line or old.lineno, f"{text}\n", *rest)
 
 
 @contextmanager
 def applied(edit: Edit) -> Iterator[None]:
     """Let the rules of this process have ``edit`` within the block."""
     names = dict(vars(published))
-    run_source(edit.source, names)
-    old, new = unwrap(getattr(published, edit.function)), unwrap(names[edit.function])
     try:
         with pytest.MonkeyPatch.context() as patch:
-            patch.setattr(old, "__code__", new.__code__)
+            for function, source in (edit.function, edit.source), *edit.also:
+                run_source(source, names)
+                old, new = unwrap(getattr(published, function)), unwrap(names[function])
+                patch.setattr(old, "__code__", new.__code__)
             # No result is kept on disk then, whose key would take longer than a small search.
             patch.setattr(cache, "running_code", lambda: None)
             _forget_results()

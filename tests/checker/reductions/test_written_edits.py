@@ -1,11 +1,12 @@
 """Under each edit that a program writes, the checker agrees with an independent search.
 
 The plain search reaches the same records, and no method lets a property hold that the other search
-violates.  CI tries a seeded sample of the edits, and the soak tries all.
+violates.  That search has the checker's lists of lies and timers, so the edits that outdate these
+have another judge.  CI tries a seeded sample of the edits, and the soak tries all.
 """
 
 import inspect
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
@@ -14,12 +15,15 @@ import pytest
 
 from poqi_checker.poqi_protocol.monolithic import state_sets_engine
 from poqi_checker.poqi_protocol.monolithic.node_events import NodeEvents
+from poqi_checker.poqi_protocol.planner import read_fields
 from poqi_core.properties import property_named
 from poqi_core.protocols import published
-from tests.checker.helpers import edit_trials
+from tests.checker.helpers import edit_trials, list_trials
+from tests.checker.helpers.added_parts import copy_with_added_parts
 from tests.checker.helpers.echo_repair import copy_with_repair
 from tests.checker.helpers.edit_trials import (
     DIFFERING,
+    NOT_FINISHED,
     SAME,
     SMALL,
     list_edits_of_repair,
@@ -29,7 +33,7 @@ from tests.checker.helpers.edit_trials import (
     try_edit,
     worst_outcome,
 )
-from tests.checker.helpers.written_edits import KINDS, Edit, write_edits
+from tests.checker.helpers.written_edits import KINDS, KINDS_BEYOND_LISTS, Edit, write_edits
 from tests.soaking import scaled
 
 pytestmark = pytest.mark.slow
@@ -37,16 +41,20 @@ pytestmark = pytest.mark.slow
 EDITS = {edit.name: edit for edit in write_edits(inspect.getsource(published))}
 
 
+def _list_kinds(edits: Sequence[Edit]) -> list[str]:
+    return [kind for kind in KINDS | KINDS_BEYOND_LISTS if any(one.kind == kind for one in edits)]
+
+
 def draw_names(edits: Sequence[Edit], count: int) -> list[str]:
     """Return the names of ``count`` edits of different kinds; in a soak, of all edits."""
-    kinds = ([edit.name for edit in edits if edit.kind == kind] for kind in KINDS)
-    drawn = [Random(0).choice(names) for names in kinds if names]
+    kinds = ([edit.name for edit in edits if edit.kind == kind] for kind in _list_kinds(edits))
+    drawn = [Random(0).choice(names) for names in kinds]
     return scaled(ci=Random(0).sample(drawn, count), soak=[edit.name for edit in edits])
 
 
-def read_repaired_rules() -> str:
+def read_rules(copy_core: Callable[[Path], None]) -> str:
     with TemporaryDirectory() as folder:
-        copy_with_repair(Path(folder))
+        copy_core(Path(folder))
         return Path(folder, "poqi_core", "protocols", "published.py").read_text(encoding="utf-8")
 
 
@@ -56,12 +64,30 @@ def test_an_edit_of_the_published_rules(name: str) -> None:
     assert worst_outcome(trials) != DIFFERING, trials
 
 
-@pytest.mark.parametrize("name", draw_names(list_edits_of_repair(read_repaired_rules()), 2))
+@pytest.mark.parametrize("name", draw_names(list_edits_of_repair(read_rules(copy_with_repair)), 2))
 def test_an_edit_of_a_repair_with_new_messages(name: str, tmp_path: Path) -> None:
     copy_with_repair(tmp_path)
     ended = run_with_repair(tmp_path, "-m", edit_trials.__name__, name, capture_output=True)
     assert ended.returncode == 0, ended.stdout + ended.stderr
     assert ended.stdout.startswith(name)
+
+
+@pytest.mark.parametrize(
+    "name", draw_names(list_trials.list_edits(read_rules(copy_with_added_parts)), 3)
+)
+def test_an_edit_that_outdates_a_list_of_lies_or_timers(name: str, tmp_path: Path) -> None:
+    copy_with_added_parts(tmp_path)
+    ended = run_with_repair(tmp_path, "-m", list_trials.__name__, name, capture_output=True)
+    assert ended.returncode == 0, ended.stdout + ended.stderr
+    assert ended.stdout.startswith(name)
+    assert NOT_FINISHED not in ended.stdout
+
+
+def test_a_field_that_is_not_watched_is_noticed(monkeypatch) -> None:
+    edits = list_trials.list_edits(inspect.getsource(published))
+    edit = next(one for one in edits if one.name == "on_commit:ignored-field:1:obeys-reward")
+    monkeypatch.setattr(read_fields, "list_watched_fields", lambda _: {})
+    assert "agreement holds by the plain search" in list_trials.try_edit(edit).faults
 
 
 def test_a_search_that_drops_answered_lies_is_noticed(monkeypatch) -> None:
