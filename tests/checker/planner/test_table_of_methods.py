@@ -31,6 +31,12 @@ BY_VIEWS = (
             "a search of all nodes",
         ),
         (
+            asked("agreement", samples=2, network="rounds"),
+            "random runs, the known attack, single views, the search by views, "
+            "further random runs, runs with copies, the search by views, the plain search, "
+            "a search of all nodes",
+        ),
+        (
             asked("agreement", HARDENED),
             "the proof of agreement, random runs, further random runs, "
             "the search of evidence, a search of all nodes",

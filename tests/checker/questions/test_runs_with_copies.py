@@ -11,21 +11,21 @@ from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
 from poqi_checker.poqi_protocol.adversary.copy_runs import CopyRuns
 from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
 from poqi_checker.poqi_protocol.monolithic import state_sets_engine
-from poqi_checker.poqi_protocol.planner import runs_with_copies
+from poqi_checker.poqi_protocol.planner import proof, runs_with_copies
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_checker.verdict import Verdict
 from poqi_core.messages.events import CollectionClosed, Crash, Received, TimeOut
 from poqi_core.messages.message_types import LABELS_IN
-from poqi_core.protocols import published
+from poqi_core.protocols import broadcast, published
 from poqi_core.readings import HARDENED, PAPER, PROFILES
 from poqi_core.runs.faults_and_networks import CRASH, NONE, SILENCE, parse_partition
 from poqi_core.runs.possible_events import Execution
 from poqi_traces.common_order import find_disorder
 from poqi_traces.itf.file import from_text
 from tests.checker.helpers.edited_functions import edit
-from tests.checker.helpers.partial_answers import asked, begun
+from tests.checker.helpers.partial_answers import asked, begun, holding
 from tests.soaking import scaled
 
 SYNCHRONOUS = PROFILES["synchronous"]
@@ -122,11 +122,14 @@ def test_each_run_is_a_run_of_the_question(name: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize("change", [send_votes_twice, add_a_timer])
-@pytest.mark.parametrize("name", ["asynchronous", "rounds", "crashes", "losses"])
+@pytest.mark.parametrize("name", ["asynchronous", "rounds", "ordered", "crashes", "losses"])
 def test_runs_of_edited_rules_replay(monkeypatch, change, name: str) -> None:
     change(monkeypatch)
-    for run in play(QUESTIONS[name], scaled(ci=10, soak=500)):
+    runs = play(QUESTIONS[name], scaled(ci=10, soak=500))
+    for run in runs:
         replay(run)
+    events = {delivery.event for run in runs for delivery in run.deliveries}
+    assert (TimeOut(-1) in events) == (change is add_a_timer)
 
 
 @pytest.mark.slow
@@ -179,6 +182,17 @@ def test_a_violation_of_edited_rules_is_found_first(monkeypatch, change, name, n
 
 
 @pytest.mark.slow
+def test_the_runs_come_before_the_search_of_an_edited_broadcast(monkeypatch) -> None:
+    edit(monkeypatch, broadcast, "timers", "return ", "return None or ")
+    order = []
+    monkeypatch.setattr(proof, "forbidden_step", lambda *_: None)
+    monkeypatch.setattr(CopyRuns, "play", lambda _, runs, properties: order.append(len(properties)))
+    monkeypatch.setattr(proof, "broadcast_holds", lambda *_: order.append("search") or True)
+    answer(asked(readings=SYNCHRONOUS, case="AA?", nodes=3, network="rounds"))
+    assert order[:2] == [1, "search"]
+
+
+@pytest.mark.slow
 def test_a_violating_run_is_shrunk(monkeypatch) -> None:
     trust_a_rich_primary(monkeypatch)
     question = asked(case="?ABB", views=1)
@@ -225,7 +239,7 @@ def test_nothing_holds_if_a_rule_raises_in_a_run(monkeypatch) -> None:
     raises = "    1 / (getattr(message, 'reward', 0) - 7)\n    match message:\n"
     edit(monkeypatch, published, "_handle_message", "    match message:\n", raises)
     runs_with_copies.by_copies(partial, question)
-    partial.untested.add("integrity")
+    partial.take([holding("integrity")])
     with pytest.raises(RuleRaisesError, match="ZeroDivisionError"):
         runs_with_copies.overrule_searches(partial)
 
@@ -253,8 +267,13 @@ def test_shipped_rules_get_the_runs_before_a_long_search_of_several_samples(monk
 
 @pytest.mark.parametrize(
     "question",
-    [asked(), asked(samples=2, fault=SILENCE), asked(samples=2, engine="full")],
-    ids=["one sample", "no liar", "named engine"],
+    [
+        asked(network="rounds"),
+        asked(samples=2, network="rounds", fault=SILENCE),
+        asked(samples=2, network="rounds", engine="full"),
+        asked(samples=2),
+    ],
+    ids=["one sample", "no liar", "named engine", "by views"],
 )
 def test_shipped_rules_get_no_runs_before_other_searches(question) -> None:
     (entry,) = question.properties

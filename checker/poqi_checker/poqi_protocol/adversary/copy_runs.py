@@ -15,6 +15,7 @@ from abc import ABC, abstractmethod
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
+from itertools import islice
 from random import Random
 from typing import NamedTuple
 
@@ -53,6 +54,9 @@ _LATE = 1, 2, 4, 8, 16
 
 _AGAIN = 0, 0, 0, 0.1
 """How likely an asynchronous network delivers a message once more; each run draws one of these."""
+
+_MOST_BEGINNINGS = 200
+"""From how many choices and orders of added timers an ordered round draws its beginning."""
 
 _REPEATS = 12
 """The number of repeats after a split, as long as half of all runs remain new ones."""
@@ -450,13 +454,18 @@ class _Ordered(_Game):
     """Each lie reaches all nodes, at a random place in the common order of its round."""
 
     def begin(self) -> None:
-        self._rounds = OrderedRounds(self.rules, self.run.honest)
+        self._rounds = OrderedRounds(self.rules, self.run.honest, keeps_copies=True)
         self._world = self._rounds.start
 
     def play_round(self) -> bool:
         rounds, before, random = self._rounds, self._world, self.random
-        self._follow(rounds.begin_round(before, self.rules))
-        if self._world == before:
+        moves = list(islice(rounds.list_beginnings(before, self.rules), _MOST_BEGINNINGS))
+        if rounds.has_met_round_end:  # This network has no place for the end of a round.
+            return False
+        if changes := [move for move in moves if move.world != before]:
+            self._follow(random.choice(changes))
+        else:
+            self._follow(moves[0])
             self.judge_rest()
         lies = list(dict.fromkeys(self.liars.take_lies(self.run.honest[0], self.round)))
         while lies or self._world.due:

@@ -49,8 +49,9 @@ class PartialAnswer:
         fallbacks: a ``holds`` that may be vacuous; it counts if no search finds a better verdict.
         reported_runs: the random runs whose number the answer gives; None for the last ones.
         postponed_runs: the runs before a search, with the number that each property is to get.
-        reserved_violations: those of runs before a named engine; they count if it finds none.
-        error_in_copy_runs: what an edited rule has raised in such a run; no search then holds.
+        had_copy_runs: the properties for which the runs with copies have been played.
+        reserved_violations: those of such runs before a named engine; they count if it finds none.
+        error_in_copy_runs: what an edited rule has raised in such a run; nothing then holds.
     """
 
     def __init__(
@@ -68,6 +69,7 @@ class PartialAnswer:
         self.reported_runs: RandomRuns | None = None
         self.postponed_runs: tuple[RandomRuns, Mapping[Property, int]] | None = None
         self.reserved_violations: list[PropertyResult] = []
+        self.had_copy_runs: set[Property] = set()
         self.error_in_copy_runs: Exception | None = None
         self._is_swept = False
         """Whether some search has gone through the cases."""

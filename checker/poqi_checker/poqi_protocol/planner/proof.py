@@ -28,6 +28,7 @@ from poqi_checker.poqi_protocol.planner.directed import (
 )
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
+from poqi_checker.poqi_protocol.planner.runs_with_copies import by_copies
 from poqi_checker.poqi_protocol.planner.searches import (
     MOST_WITH_ABSTENTIONS,
     noting_abstentions,
@@ -67,6 +68,8 @@ def by_proof(answer: PartialAnswer, question: Question) -> str | None:
             return _without_proof(answer, question, runs, step)
         if runs.error is not None:
             raise runs.error
+        if searches_broadcast(question) and (left := answer.open(question.properties)):
+            by_copies(answer, question.about(left))
         if not answer.open(question.properties):
             return None
         with answer.working_on("computing all outcomes"):

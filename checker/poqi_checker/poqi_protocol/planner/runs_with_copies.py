@@ -12,7 +12,6 @@ from dataclasses import replace
 
 from poqi_checker.poqi_protocol.adversary.copy_runs import CopyRuns
 from poqi_checker.poqi_protocol.conformance.shipped import is_edited
-from poqi_checker.poqi_protocol.evidence.broadcast_search import searches_broadcast
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.results.cache import has_passed, note_passes
@@ -22,28 +21,32 @@ from poqi_checker.verdict import Verdict
 from poqi_core.properties import EVERY_PROPERTY, Property
 
 
-def precede_broadcast(question: Question, entry: Property) -> bool:
-    """Return whether the runs come before the proof, as that includes a search of edited rules."""
-    return question.is_searchable(entry) and searches_broadcast(question)
-
-
 def precede_searches(question: Question, entry: Property) -> bool:
-    """Return whether the rules are edited, and the runs have not come before the proof."""
-    is_played = searches_broadcast(question)
-    return question.is_searchable(entry) and is_edited(question.config) and not is_played
+    """Return whether the rules are edited, so that the runs come before any search."""
+    return question.is_searchable(entry) and is_edited(question.config)
 
 
 def precede_long_search(question: Question, entry: Property) -> bool:
     """Return whether the shipped rules get the runs, after the other random runs."""
-    is_open = question.is_searchable(entry) and question.named_engine is None
-    return is_open and Effort(question).is_long_with_samples and not is_edited(question.config)
+    if not question.is_searchable(entry) or question.named_engine or is_edited(question.config):
+        return False
+    effort = Effort(question)
+    return effort.is_long_with_samples and not effort.is_settled_by_views(entry)
+
+
+def before_long_search(answer: PartialAnswer, question: Question) -> None:
+    """Play the runs, unless the limits allow no such search."""
+    if answer.limits.searches:
+        by_copies(answer, question)
 
 
 def by_copies(answer: PartialAnswer, question: Question) -> None:
     """Play the runs for the properties that have not survived them in an earlier check."""
+    properties = [entry for entry in question.properties if entry not in answer.had_copy_runs]
+    answer.had_copy_runs.update(properties)
     effort = Effort(question, answer.limits)
     count = effort.runs_with_copies
-    keys = {entry: _build_key(question, entry, count) for entry in question.properties}
+    keys = {entry: _build_key(question, entry, count) for entry in properties}
     asked = [entry for entry, key in keys.items() if key is None or not has_passed(key)]
     runs = CopyRuns(question)
     try:
@@ -75,7 +78,7 @@ def overrule_searches(answer: PartialAnswer) -> None:
     missed = [one for one in answer.reserved_violations if verdicts[one.name] != Verdict.VIOLATED]
     answer.take(missed)
     answer.untested -= {result.name for result in missed}
-    if answer.error_in_copy_runs is not None and answer.untested:
+    if answer.error_in_copy_runs is not None and any(answer.found.results):
         raise answer.error_in_copy_runs
 
 
