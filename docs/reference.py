@@ -1,4 +1,4 @@
-"""Write the references of Python and of the commands, from docstrings and ``--help``.
+"""Write the references of Python, of the commands, and of what the searches take as given.
 
 python docs/reference.py
 """
@@ -16,6 +16,7 @@ from textwrap import wrap
 
 from poqi.commands import COMMANDS, module_of
 from poqi.help import Parser
+from poqi_checker.poqi_protocol.assumptions.givens import Given
 
 ROOT = Path(__file__).parent.parent
 
@@ -281,7 +282,29 @@ def _section(title: str, lines: str) -> str:
     return f"\n{body}" if title.startswith(("Arg", "Example")) else f"{title}:\n\n{body}"
 
 
+_GIVENS = """\
+# What the searches take as given
+
+A search cannot try everything, so each `holds` rests on statements about the rules. They are
+true of the shipped rules, and an edit can make one false. `--verbose` names those that a check has
+used, in the same words.
+
+A *watched* statement is checked in every step that the search takes. A *tested* one is tried
+on [random events](reductions.md#only-tested), which can miss a rare state.
+
+| taken as given | by which searches | how that is checked | if it is false |
+| --- | --- | --- | --- |"""
+
+
+def givens() -> str:
+    """Return the page with the table of what the searches take as given."""
+    cells = ((one.statement, one.searches, one.check, one.otherwise) for one in Given)
+    title, text = _GIVENS.split("\n", 1)
+    return "\n".join([title, "", _NOTE, text, *(f"| {' | '.join(row)} |" for row in cells), ""])
+
+
 PAGES = {
+    "docs/design/givens.md": givens,
     "docs/reference/commands.md": partial(commands, of_cluster=False),
     "docs/reference/python.md": partial(python, of_extensions=False),
     "extensions/docs/commands.md": partial(commands, of_cluster=True),

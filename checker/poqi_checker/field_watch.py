@@ -177,7 +177,9 @@ def _is_only_checked(frame: FrameType, checks: Collection[object]) -> bool:
     name = _name_callee(frame.f_code, frame.f_lasti, module) if checks else None
     if name is None or name in (*frame.f_code.co_varnames, *frame.f_code.co_freevars):
         return False
-    return frame.f_globals.get(name, vars(builtins).get(name)) in checks
+    callee = frame.f_globals.get(name, vars(builtins).get(name))
+    # The induction over samples runs copies of the core's functions.
+    return getattr(callee, "__code__", callee) in [getattr(one, "__code__", one) for one in checks]
 
 
 @lru_cache(maxsize=256)

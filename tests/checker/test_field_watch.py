@@ -4,7 +4,7 @@ import dataclasses
 from concurrent.futures import ThreadPoolExecutor
 from fractions import Fraction
 from threading import Barrier
-from types import MemberDescriptorType
+from types import FunctionType, MemberDescriptorType
 
 import pytest
 
@@ -71,6 +71,12 @@ def test_a_read_is_noticed(body: str) -> None:
 )
 def test_to_pass_a_message_on_or_to_check_its_form_is_no_read(body: str) -> None:
     assert read_by(rule_with(body)) is None
+
+
+def test_a_copy_of_a_check_is_that_check() -> None:
+    rule, check = rule_with("return is_well_formed(message.label)"), published.is_well_formed
+    rule.__globals__["is_well_formed"] = FunctionType(check.__code__, dict(check.__globals__))
+    assert read_by(rule, WatchedField(Commit, "label", checks=[check])) is None
 
 
 def test_a_form_is_read_if_the_field_has_several() -> None:

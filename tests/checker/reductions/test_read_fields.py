@@ -28,6 +28,7 @@ from tests.checker.helpers.partial_answers import asked
 from tests.checker.helpers.published_readings import random_published_readings
 from tests.checker.helpers.read_field_trials import decide_if, search
 from tests.checker.helpers.unsafe_edits import before_counting
+from tests.checker.reductions import test_any_sample
 from tests.soaking import seed_range
 from tests.test_added_messages import SAMPLE, TYPES, run_script
 from tests.test_edited_rules import answered, copy_with, edit_file
@@ -100,6 +101,17 @@ def test_an_abstraction_keeps_the_honest_quotes_that_are_read(monkeypatch) -> No
     before_counting(monkeypatch, "commit", decide)
     options = {"nodes": 4, "predictions": ((0, 0, 0, None),), "fault": SILENCE}
     assert search("abstract", **options).verdict is Verdict.VIOLATED
+
+
+def test_the_induction_over_samples_is_watched_too(monkeypatch) -> None:
+    test_any_sample.clock.__wrapped__(monkeypatch)
+    options = {"readings": test_any_sample.READINGS, "abstract": test_any_sample.FIELDS}
+    options |= {"nodes": 4, "predictions": ((0, 0, 0, None),), "views": None, "adversary_labels": 1}
+    assert search("plain", **options).verdict is Verdict.HOLDS
+    before_counting(
+        monkeypatch, "commit", "if node.config.is_last(node.state.sample):\n    message.reward"
+    )
+    assert "(Commit.reward)" in search("plain", **options).reason
 
 
 def test_workers_and_saved_cases_give_no_holds_either(monkeypatch, tmp_path: Path) -> None:
@@ -287,3 +299,23 @@ def test_a_message_that_liars_do_not_know_leaves_no_holds(tmp_path: Path) -> Non
     accepted = ("", "    Commit,\n", "    Commit,\n    Echo,\n"), ("", "(Relay,)", "(Relay, Echo)")
     edit_file(tmp_path, "node/message_validity.py", *accepted)
     assert "accept the message Echo, but liars send none" in run_script(tmp_path, program)
+
+
+@pytest.mark.parametrize(
+    ("edits", "reason"),
+    [
+        (
+            [("class Sample", "| Batch\n", "| Batch\n    late: bool = False\n")],
+            "give Sample.late only",
+        ),
+        (
+            [("", "Event: TypeAlias =", "class Tick: ...\n\n\nEvent: TypeAlias = Tick |")],
+            "event Tick",
+        ),
+    ],
+)
+def test_an_event_that_no_search_knows_leaves_no_holds(edits, reason, tmp_path: Path) -> None:
+    copy_with(tmp_path, "messages/events.py", *edits)
+    question = "-n 3 -f 0 --network rounds --predictions AAA --views 1 --engine full"
+    (result,) = answered(tmp_path, f"{question} --property agreement")["results"]
+    assert (result["verdict"], reason in result["reason"]) == ("undetermined", True)

@@ -6,6 +6,7 @@ import pytest
 
 from poqi.checking import scope_text, trust
 from poqi.checking.scope import Scope
+from poqi_checker.poqi_protocol.assumptions.givens import Given
 from poqi_checker.poqi_protocol.conformance.explanation import Premise
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_checker.verdict import Verdict
@@ -20,7 +21,7 @@ IGNORED, LABELS, VOTES = (
     "labels can be renamed",
     "liars' votes can wait",
 )
-LIES = "quoted rewards and forged senders are ignored"
+LIES = "quoted rewards are ignored", "forged senders are ignored"
 UNSEARCHED = "lies that are too early for every node"
 
 PREMISES = "ignored_events_have_no_effect", "compares_labels", "can_postpone_votes"
@@ -51,11 +52,11 @@ def only_tested(scope: Scope, second: Scope | None = None) -> list[str]:
     ("scope", "premises"),
     [
         *as_slow((held(CheckMethod.PROOF, HARDENED), ["the code"])),  # The table needs the proof.
-        (held(CheckMethod.SINGLE_VIEWS), [*VIEWS, LIES]),
-        (held(CheckMethod.STATE_SETS, network="rounds"), [IGNORED, LABELS, LIES]),
+        (held(CheckMethod.SINGLE_VIEWS), [*VIEWS, *LIES]),
+        (held(CheckMethod.STATE_SETS, network="rounds"), [IGNORED, LABELS, *LIES]),
         (held(CheckMethod.FULL, case="AAB?", fault=SILENCE), [IGNORED]),
-        (held(CheckMethod.REDUCED, engine="reduced"), [IGNORED, LABELS, VOTES, LIES]),
-        (held(CheckMethod.REDUCED, engine="reduced", network="rounds"), [IGNORED, LABELS, LIES]),
+        (held(CheckMethod.REDUCED, engine="reduced"), [IGNORED, LABELS, VOTES, *LIES]),
+        (held(CheckMethod.REDUCED, engine="reduced", network="rounds"), [IGNORED, LABELS, *LIES]),
     ],
 )
 def test_the_one_sentence_leads_to_the_premises_of_each_method(scope, premises) -> None:
@@ -71,7 +72,7 @@ def test_the_ordered_search_says_which_lies_it_leaves_out() -> None:
         f"Not searched, only sampled: {UNSEARCHED}.",
         trust.summarize_trust(),
     ]
-    assert only_tested(scope) == [IGNORED, LABELS, VOTES, LIES]
+    assert only_tested(scope) == [IGNORED, LABELS, VOTES, *LIES]
     assert dict(scope_text.list_limits(scope))["only sampled"] == UNSEARCHED
     assert UNSEARCHED in " ".join(scope_text.tabulate_scope(scope).split())
     violated = replace(scope.answer.results[0], verdict=Verdict.VIOLATED)
@@ -93,5 +94,20 @@ def test_a_shortcut_that_the_rules_forbid_is_not_trusted(monkeypatch) -> None:
 
 def test_beside_another_method_the_premises_name_theirs() -> None:
     scopes = held(CheckMethod.PROOF, HARDENED), held(CheckMethod.COMPOSED)
-    views = f"{', '.join([*VIEWS, LIES])} (the search by views)"
+    views = f"{', '.join([*VIEWS, *LIES])} (the search by views)"
     assert only_tested(*scopes) == ["the code", views]
+
+
+def test_verbose_names_what_was_watched_of_edited_rules(monkeypatch) -> None:
+    scope = held(CheckMethod.STATE_SETS, network="rounds")
+    assert "watched" not in scope_text.tabulate_scope(scope)
+    monkeypatch.setattr(trust, "edited_rules", lambda _: ("protocols/published.py",))
+    shown = " ".join(scope_text.tabulate_scope(scope).split())
+    watched = Given.FIELDS, Given.TYPES, Given.TIMERS, Given.COPIES, Given.BOUNDS
+    assert f"watched {'; '.join(one.statement for one in watched)} trusted" in shown
+    assert Given.QUOTES.statement not in shown
+    without_lies = held(CheckMethod.FULL, case="AAB?", fault=SILENCE, views=1)
+    assert (
+        trust.describe_watched(without_lies) == f"{Given.TYPES.statement}; {Given.TIMERS.statement}"
+    )
+    assert trust.describe_watched(held(CheckMethod.PROOF, HARDENED)) == ""

@@ -1,0 +1,144 @@
+"""What the searches take as given, and how each of these statements is tested or watched.
+
+``--verbose`` names those on which a ``holds`` rests, and ``docs/design/givens.md`` is written from
+this table.  A search that takes anything else for granted needs a new row here.
+"""
+
+from enum import Enum
+
+_ALL = "all"
+_LIARS = "all, beside liars"
+_VIEWS = "by views"
+
+
+class Given(Enum):
+    """A statement about the rules.
+
+    Attributes:
+        statement: its words, as the scope of an answer has them.
+        searches: those that rest on it.
+        check: how it is tested or watched.
+        otherwise: what happens if that fails.
+    """
+
+    PURE = (
+        "step is pure, and keeps nothing outside of a node's state",
+        _ALL,
+        "Tested: random runs take each step twice, and compare the results. Real runs with up to "
+        "six samples test a `holds` of `--abstract sample`.",
+        "an error that names the step, or `violated`",
+    )
+    FIELDS = (
+        "the rules read no field of which liars leave out a value",
+        _LIARS,
+        "Watched in every step of the search. The search by views also reads the edited source.",
+        "Liars try every value of a `bool`, a `Literal`, an `Enum` or a label. Any other field "
+        "gives `undetermined`.",
+    )
+    QUOTES = (
+        "quoted rewards are ignored",
+        "all of the shipped rules, beside liars or with `--abstract rewards`",
+        "Tested: PoQI's test suite watches the shipped rules. Edited ones are watched as above.",
+        "The rules cannot be shipped.",
+    )
+    TYPES = (
+        "the rules accept no other messages and events than the searches know",
+        _ALL,
+        "Read from the edited types, and from what `reason_to_ignore` lets through.",
+        "`undetermined`",
+    )
+    TIMERS = (
+        "a node runs no other timers than timers() returns",
+        _ALL,
+        "Watched: the searches of all nodes call `timers()` in every state that they reach.",
+        "The search by views steps aside if `timers()` is edited.",
+    )
+    IDLE_TIMERS = (
+        "the timers that the readings switch off have no effect",
+        _VIEWS,
+        "Tested on random steps of one node.",
+        "`undetermined`",
+    )
+    COPIES = (
+        "a second copy of a message has no effect",
+        "in rounds, and by views",
+        "Watched: if a node is due two equal messages, the second is tried in each later state.",
+        "`undetermined`, unless a run with both copies violates the property",
+    )
+    BOUNDS = (
+        "no node passes the default views",
+        "all of the published protocol",
+        "Watched in every state.",
+        "`undetermined`",
+    )
+    SCORES = (
+        "scores change nothing",
+        "all, and the proofs",
+        "Tested: a copy of a node gets score vectors in place of labels.",
+        "`undetermined`",
+    )
+    OTHER_LIES = (
+        "lies beyond the bounds change nothing",
+        _LIARS,
+        "Tested: a copy of a node also gets lies about other views and samples, and with other "
+        "authors, evidence, locks and signers.",
+        "`undetermined`",
+    )
+    SENDERS = (
+        "forged senders are ignored",
+        "all of the published protocol, beside liars",
+        "Tested on random events of one node.",
+        "Liars also send such messages.",
+    )
+    SIGNATURES = (
+        "quoted() lists every signature in a message",
+        "all of the repaired protocols, beside liars",
+        "Not tested: it is the core's definition, by which real nodes verify messages too.",
+        "Liars can forge what it leaves out.",
+    )
+    LABELS = (
+        "labels can be renamed",
+        "all without `--predictions`",
+        "Tested: a copy of a node gets the same random events with other labels.",
+        "Every prediction is checked.",
+    )
+    IGNORED = (
+        "ignored messages stay ignored",
+        "all but the plain search of edited rules",
+        "Tested on random events of one node.",
+        "Every event is tried in every state.",
+    )
+    VOTES = (
+        "liars' votes can wait",
+        "reduced and ordered",
+        "Tested: a copy of a node gets the votes only when they can complete a quorum.",
+        "Liars' votes are tried in every state.",
+    )
+    SIGNERS = (
+        "only the number of signers matters",
+        "reduced, of `hardened`",
+        "Tested: a copy of a node gets certificates with other signers.",
+        "Signers keep their identities.",
+    )
+    VIEWS = (
+        "views are independent",
+        _VIEWS,
+        "Checked along every transition in each kind of view, and tested in other views.",
+        "All nodes are searched together.",
+    )
+    NODES = (
+        "labels and nodes can be renamed",
+        _VIEWS,
+        "Tested: a copy of a node gets the same random events in view 0, with other names.",
+        "All nodes are searched together.",
+    )
+    OPAQUE = (
+        "no rule tells an opaque number from a real one in a way that the scan does not know",
+        "with `--abstract sample`",
+        "Each function that runs is scanned for `is`, `type()` and handlers of exceptions.",
+        "`undetermined`",
+    )
+
+    def __init__(self, statement: str, searches: str, check: str, otherwise: str) -> None:
+        self.statement, self.searches = statement, searches
+        self.check, self.otherwise = check, otherwise
