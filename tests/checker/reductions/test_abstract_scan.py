@@ -1,6 +1,7 @@
 """No rule tells the stand-in of ``--abstract`` from a state in silence, and harmless rules pass."""
 
 import operator
+from contextlib import suppress
 from functools import partial
 
 import pytest
@@ -42,6 +43,7 @@ def helpers(monkeypatch) -> None:
     run_source(HELPERS, names)
     exec("def without_source(log): return log is EMPTY_LOG", names)
     names |= {"operator": operator, "ViewLog": ViewLog, "same": partial(operator.is_, EMPTY_LOG)}
+    names["SWALLOW"] = suppress(BaseException)
     for name in names.keys() - vars(published).keys():
         monkeypatch.setattr(published, name, names[name], raising=False)
 
@@ -64,6 +66,17 @@ def search_with(monkeypatch, statement: str):
         "None is not node.log is EMPTY_LOG",
         "[log for log in (node.log,) if log is not EMPTY_LOG]",
         "before = node.state; before is node.state",
+        "log = None; log = node.log; log is EMPTY_LOG",
+        "log = None\n    (log := node.log) and log is EMPTY_LOG",
+        "log = node.log\n    log is EMPTY_LOG",
+        "log = node.log\n    [log is EMPTY_LOG for _ in (1,)]",
+        "log = node.log\n    (0,\n     log\n     is EMPTY_LOG)",
+        "for log in None, node.log:\n        log is EMPTY_LOG",
+        "logs = [None]\n    logs.insert(0, node.log) or logs[0] is EMPTY_LOG",
+        "logs = [None]\n    logs[0] = node.log; logs[0] is EMPTY_LOG",
+        "log = None\n    match node.log:\n        case log if log is EMPTY_LOG: pass",
+        "log = node.log\n    [log].pop() is EMPTY_LOG",
+        "with SWALLOW: len(node.log)",
         "type(node.log) is ViewLog",
         "type(node.state) in (Commit, NodeState)",
         "type(node.log).__name__",
@@ -109,6 +122,14 @@ def test_a_use_of_the_whole_is_noticed_in_its_line(monkeypatch, statement: str) 
         "node.state.prediction is None",
         "node.log.heard is True",
         "_misplaced(node.state, 0) is not Reason.STALE",
+        "nothing = None\n    own is nothing",
+        "nothing = None\n    node.log is not nothing",
+        "first = message\n    first is message",
+        "message.label is own",
+        "label_of(own) is not own",
+        "node.state.heard is node.state.early",
+        "[kept is message for kept in (node.log, 1)]",
+        "if node.id == 9:\n        node.log is EMPTY_LOG",
         "type(message) is PrePrepare",
         "type(message).__name__",
         "type(own) in LABEL_MESSAGES",

@@ -110,7 +110,7 @@ class OpaqueCore:
         """Raise ``UnsupportedError`` if a rule has left an opaque number in a module or a class."""
         for holder, name in self._names:
             value = vars(holder).get(name)
-            if type(value) is FunctionType:
+            if type(value) is FunctionType and has_own_rules(value.__globals__):
                 value = value.__defaults__, value.__kwdefaults__, vars(value), value.__closure__
             if has_opaque_part(value):
                 refuse_memory(f"{holder.__name__}.{name}")

@@ -2,12 +2,14 @@
 
 The induction runs copies of the rules on opaque numbers.  These runs call the real ``step`` with
 the real ``Config``, so they also show what it trusts in vain, such as a memo that outlasts a
-sample.  They are ordinary random runs, each within the bounds that were asked.
+sample.  They are the usual random runs, and those whose liars are copies of ``step``.  Each stays
+within the bounds that were asked.
 """
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from itertools import count, cycle
+from math import ceil
 from random import Random
 
 from poqi_checker.instance import Instance, Pattern
@@ -22,11 +24,11 @@ from poqi_core.properties import Property
 _SAMPLES = 6, 2, 6, 3
 """The lengths of the runs, in turn.  A last sample is special, so long runs do not cover short."""
 
-_WORK = 800
-"""The runs beside liars, times N squared and the views of a sample.  They take about 2 seconds."""
+_WORK = 1_000
+"""The runs of each kind of liar, times N squared and the views of a sample: 3 seconds in all."""
 
 _QUICK = 3
-"""So many runs without liars, or with copies of ``step`` for liars, come in place of each one."""
+"""So many runs without liars take the time of one with each kind of liar."""
 
 _GRACE = 5.0
 """Seconds after the time limit by which the last of these runs must have ended."""
@@ -59,7 +61,7 @@ def play_several_samples(answer: PartialAnswer, question: Question) -> None:
         copies = CopyRuns(longer)
         try:
             with answer.working_on("random runs", _GRACE):
-                copies.play(_QUICK * some, left)
+                copies.play(some, left)
         finally:
             answer.untested -= copies.violations.keys()
             answer.take(
@@ -80,7 +82,10 @@ def _draw_cases(question: Question) -> Iterator[tuple[Instance, str]]:
 
 def _with_samples(question: Question, samples: int) -> Question:
     rows = question.predictions and question.predictions * samples
-    return replace(question, abstract=(), samples=samples, predictions=rows, drawn=True)
+    # Each sample begins with the first primary, so nodes may skip views after those that they use.
+    views = ceil(question.views_a_sample / question.nodes) * question.nodes
+    real = replace(question, abstract=(), drawn=True, views=views)
+    return replace(real, samples=samples, predictions=rows)
 
 
 def with_predictions(question: Question, rows: tuple[Pattern, ...]) -> Question:

@@ -1,0 +1,119 @@
+"""Real runs with several samples overrule the induction, within the bounds of the question."""
+
+import gc
+from dataclasses import replace
+
+import pytest
+
+import poqi
+from poqi_checker.instance import QuestionError
+from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
+from poqi_checker.poqi_protocol.planner import directed, several_samples
+from poqi_checker.poqi_protocol.planner.several_samples import play_several_samples
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
+from poqi_core.protocols import published
+from poqi_core.readings import PROFILES
+from tests.checker.helpers.edited_functions import edit
+from tests.checker.helpers.partial_answers import asked, begun, holding
+from tests.checker.reductions.test_any_sample import (
+    READINGS,
+    clock,
+    decide_wrongly_if,
+    in_decision,
+    known_premises,
+)
+
+__all__ = ["clock", "known_premises"]
+
+
+def play(**options):
+    """Return the result of the runs after the induction has found that agreement holds."""
+    question = asked("agreement", READINGS, network="rounds", abstract=("sample",), **options)
+    answer = begun(question)
+    answer.take([holding("agreement")])
+    play_several_samples(answer, question)
+    return answer.found.results[0]
+
+
+@pytest.mark.slow
+def test_a_rule_that_deceives_the_induction_is_violated(monkeypatch) -> None:
+    monkeypatch.setattr(published, "is_opaque", gc.is_tracked, raising=False)
+    decide_wrongly_if(monkeypatch, "not is_opaque(state.sample) and state.sample == 4")
+    options = {"readings": ["timeout=vote", "conflict_after=1"], "predictions": "AAA"}
+    result = poqi.check(3, 0, "agreement,termination", abstract="heard,sample", **options)
+    assert result.verdicts == {"agreement": "violated", "termination": "holds"}
+    assert "predictions AAA,AAA,AAA,AAA,AAA" in result.text
+    assert result.counterexample is not None
+
+
+@pytest.mark.slow_after_first
+@pytest.mark.parametrize(
+    "condition", ["state.sample == 5", "node.config.samples == 2", "node.config.samples == 3"]
+)
+def test_runs_of_each_length_are_played(monkeypatch, condition: str) -> None:
+    decide_wrongly_if(monkeypatch, condition)
+    assert play(nodes=3, faults=0, case="AAA").method is CheckMethod.RUN_AFTER_SEARCH
+
+
+@pytest.mark.slow
+def test_liars_are_also_copies_of_the_rules(monkeypatch) -> None:
+    monkeypatch.setattr(directed.RandomRuns, "play", lambda *_: None)
+    decide_wrongly_if(monkeypatch, "state.sample == 5")
+    result = play(byzantine=(3,), labels=3)
+    assert (result.method, len(result.predictions)) == (CheckMethod.RUN_AFTER_SEARCH, 6)
+
+
+@pytest.mark.slow
+def test_a_rule_that_raises_in_a_later_sample_gets_no_holds(monkeypatch) -> None:
+    edit(monkeypatch, *in_decision("assert state.sample < 5"))
+    with pytest.raises(RuleRaisesError):
+        play(case="AAAA")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "options",
+    [
+        {"labels": 2},
+        {"labels": 3, "byzantine": (1,), "start_view": 2},
+        {"adversary_labels": 1},
+        {"case": "AB?A"},
+    ],
+)
+def test_each_run_is_within_the_bounds(monkeypatch, options: dict) -> None:
+    cases, copied = [], []
+    monkeypatch.setattr(directed, "has_passed", lambda _: False)
+    monkeypatch.setattr(directed, "note_passes", lambda *_: None)
+    monkeypatch.setattr(directed, "run_of", lambda _, case, *rest: cases.append(case))
+    monkeypatch.setattr(
+        several_samples.CopyRuns, "play", lambda runs, *_: copied.append(runs.play_next())
+    )
+    assert play(**options)
+    question = asked("agreement", READINGS, network="rounds", **options)
+    assert {len(case.predicted) for case in cases} == {2, 3, 6}
+    assert [len(run.predicted) for run in copied] == [6]
+    for case in cases:
+        assert (case.views, case.start_view) == (4, question.start_view)
+        assert case.byzantine in question.placements
+        unpredicted = max(len({*range(case.labels)} - {*row}) for row in case.predicted)
+        assert case.labels == 1 if question.adversary_labels else unpredicted == 1
+        assert question.predictions in (None, tuple(set(case.predicted)))
+
+
+@pytest.mark.parametrize(
+    ("options", "error"),
+    [
+        ({"engine": "reduced"}, "needs engine='full', not reduced"),
+        ({"engine": "composed"}, "needs engine='full', not composed"),
+        ({"network": "asynchronous"}, "needs network='rounds'"),
+        ({"network": "lossy", "losses": 1}, "needs network='rounds'"),
+        ({"network": "ordered"}, "needs network='rounds'"),
+        ({"readings": PROFILES["synchronous"]}, "only to the published protocol"),
+    ],
+)
+@pytest.mark.parametrize("field", ["sample", "heard"])
+def test_a_question_refuses_an_abstraction_that_would_be_ignored(options, error, field) -> None:
+    question = asked(network="rounds", abstract=(field,))
+    assert question.engine == "full"
+    with pytest.raises(QuestionError, match=error):
+        replace(question, **options)
