@@ -1,7 +1,7 @@
 """The timers that a node runs, and which of them expires first."""
 
 from collections.abc import Iterator
-from typing import cast
+from typing import NamedTuple, cast
 
 from poqi_core.config import Config
 from poqi_core.messages.events import (
@@ -24,25 +24,44 @@ TIME_OUTS = (TimeOut, BallotTimeOut)
 timers in :data:`COLLECTIONS`."""
 
 
-def running_timers(config: Config, state: NodeState) -> tuple[Event, ...]:
-    """Return every timer that the protocol's ``timers`` returns, except the end of the round."""
-    timers = protocol_of(config).timers(config, state)
-    end = _end_in(timers)
-    return tuple(dict.fromkeys([timer for timer in _list_timers(timers) if timer is not end]))
-
-
-def added_timers(config: Config, state: NodeState) -> tuple[Event, ...]:
-    """Return the running timers whose length is unknown.
+class SortedTimers(NamedTuple):
+    """All timers of a node, by what is known of their lengths.
 
     Only a collection in ``Timers.collection`` and a timeout in ``Timers.time_out`` have a known
     length, and neither has one in the protocol that counts rounds.
     """
+
+    known: tuple[Event, ...]
+    added: tuple[Event, ...]
+    round_end: RoundEnded | None
+
+
+def sort_timers(config: Config, state: NodeState) -> SortedTimers:
+    """Return every timer that the protocol's ``timers`` returns."""
     timers = protocol_of(config).timers(config, state)
-    known = []
-    if not config.has_broadcast:
-        known += [timers.collection] * (type(timers.collection) in COLLECTIONS)
-        known += [timers.time_out] * (type(timers.time_out) in TIME_OUTS)
-    return tuple([timer for timer in running_timers(config, state) if timer not in known])
+    end = _end_in(timers)
+    known: list[Event] = []
+    if type(timers.collection) in COLLECTIONS and not config.has_broadcast:
+        known.append(timers.collection)
+    if type(timers.time_out) in TIME_OUTS and not config.has_broadcast:
+        known.append(timers.time_out)
+    added: list[Event] = []
+    if len(known) + (end is not None) + timers.count(None) < len(timers):
+        for timer in _list_timers(timers):
+            if timer not in (end, *known, *added):
+                added.append(timer)
+    return SortedTimers(tuple(known), tuple(added), end)
+
+
+def running_timers(config: Config, state: NodeState) -> tuple[Event, ...]:
+    """Return all timers of the node, except the end of its round."""
+    known, added, _ = sort_timers(config, state)
+    return known + added
+
+
+def added_timers(config: Config, state: NodeState) -> tuple[Event, ...]:
+    """Return the node's timers whose length is unknown."""
+    return sort_timers(config, state).added
 
 
 def _list_timers(field: object) -> Iterator[Event]:

@@ -32,10 +32,8 @@ from poqi_core.node.state import NodeState, awaited_sample
 from poqi_core.node.step_outputs import IgnoredEvent, Output, Send
 from poqi_core.protocols.running_timers import (
     TIME_OUTS,
-    added_timers,
     duration,
-    round_end,
-    running_timers,
+    sort_timers,
 )
 from poqi_core.runs.refusal import Refusal
 from poqi_core.runs.run import Delivery, Run
@@ -86,11 +84,12 @@ class Effect(NamedTuple):
 
 
 class NodeTimers(NamedTuple):
-    """The running timers of a node, without the end of its round, as numbers of events."""
+    """The :class:`.SortedTimers` of a node, as numbers of events."""
 
     known: tuple[int, ...]
     """The collection and the timeout, whose lengths are known."""
     added: tuple[int, ...]
+    round_end: int | None
 
 
 def waits(outputs: Sequence[Output]) -> bool:
@@ -217,10 +216,13 @@ class RoundRules:
     def running_timers(self, state: int) -> NodeTimers:
         """Return the timers that a node in ``state`` runs, whether or not they have an effect."""
         if state not in self._timers:
-            config, value, number = self._run.config, self.states.values[state], self.events.number
-            added = added_timers(config, value)
-            known = [timer for timer in running_timers(config, value) if timer not in added]
-            self._timers[state] = NodeTimers(tuple(map(number, known)), tuple(map(number, added)))
+            known, added, end = sort_timers(self._run.config, self.states.values[state])
+            number = self.events.number
+            self._timers[state] = NodeTimers(
+                tuple(map(number, known)),
+                tuple(map(number, added)),
+                None if end is None else number(end),
+            )
         return self._timers[state]
 
     def added_timers(self, here: NodeInRound) -> tuple[int, ...]:
@@ -297,7 +299,6 @@ class RoundRules:
         """
         effect, value = self.effect(here.state, event), self.events.values[event]
         round_over = isinstance(value, RoundEnded) and effect.state != here.state
-        is_premature = effect.state != here.state and self._is_premature(here, event)
         if round_over:
             # Count lost messages first: later they would not change the node any more.
             here = self.end(here)
@@ -309,7 +310,7 @@ class RoundRules:
         if event in due or event in uncertain:
             if not effect.waits:
                 due, uncertain = due - {event}, uncertain - {event}
-        elif is_premature:
+        elif isinstance(value, Timer) and not round_over and self._is_premature(here, event):
             # Of the events that are not due, only a premature timeout counts as a loss.
             lost += 1
         if effect.sent and not (sent | here.latest).isdisjoint(effect.sent):
@@ -322,10 +323,11 @@ class RoundRules:
         return NodeInRound(effect.state, due, uncertain, sent, effect.sent - sent, lost, round_over)
 
     def _is_premature(self, here: NodeInRound, event: int) -> bool:
-        if event in here.due or not isinstance(self.events.values[event], Timer):
+        """Return whether a timer that is neither due nor uncertain counts as a loss."""
+        if not self.changes(here.state, event):
             return False
         if event in self.added_timers(here):
-            return event not in here.uncertain and event not in self.timers_before_round_end(here)
+            return event not in self.timers_before_round_end(here)
         return isinstance(self.events.values[event], TIME_OUTS)
 
     def crash(self, here: NodeInRound) -> NodeInRound:
@@ -485,7 +487,8 @@ class RoundRules:
         though such a message might never arrive.  Added timers do not count.
         """
         return any(
-            self.effective(here, here.due.union(filter(self._is_message, here.uncertain)))
+            self.effective(here, here.due)
+            or (here.uncertain and self.effective(here, filter(self._is_message, here.uncertain)))
             for here in nodes
         )
 
@@ -498,9 +501,9 @@ class RoundRules:
         awaited = awaited_sample(state)
         if awaited is not None and awaited < len(predicted):
             yield self.events.number(Sample(awaited, predicted[awaited].get(state.node, 0)))
-        end = round_end(self._run.config, state)
+        end = self.running_timers(here.state).round_end
         if end is not None:
-            yield self.events.number(end)
+            yield end
 
     def count_arrivals(self, packets: Iterable[int], number: int) -> Counter[tuple[int, int]]:
         """Count each ``(place, event)``, if ``packets`` arrive in round ``number``."""
