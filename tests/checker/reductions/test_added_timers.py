@@ -20,16 +20,26 @@ from poqi_core.node.state import initial
 from poqi_core.protocols import broadcast, hardened, published
 from poqi_core.protocols.running_timers import added_timers, running_timers
 from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS
-from poqi_core.runs.faults_and_networks import SILENCE
+from poqi_core.runs.endless_runs import confirmed_shift
+from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS, SILENCE
 from poqi_core.runs.possible_events import DepartureError, Execution
-from poqi_core.runs.run import Delivery, Run
+from poqi_core.runs.run import Delivery, Loop, Run
+from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked
 from tests.checker.helpers.single_searches import (
     MAJORITY,
+    SEARCHES,
     assert_violated,
     change,
     list_searches,
     search,
+)
+
+pytestmark = pytest.mark.slow  # Each edit of the rules makes the checker compare the whole core.
+
+KINDS = "sets", "reduced", "reduced in rounds", "ordered"
+in_each_kind_of_search = pytest.mark.parametrize(
+    "options", [SEARCHES[kind] for kind in KINDS], ids=KINDS
 )
 
 SHIPPED = "CollectionClosed(state.view), TimeOut(state.view)"
@@ -59,7 +69,7 @@ def add_timer(monkeypatch, rule=DECIDES, kind="another field", timers=None) -> N
     """Edit the published protocol so that a timer runs the lines ``rule[1:]`` if ``rule[0]``."""
     running, timer = timers or TIMERS[kind]
     monkeypatch.setattr(published, "events", events, raising=False)
-    change(monkeypatch, "timers", SHIPPED, running)
+    edit(monkeypatch, published, "timers", SHIPPED, running)
     lines = f"if event == {timer} and {rule[0]}:", "node.applies(Clause.CONSENSUS)", *rule[1:]
     handler = "    " + "\n        ".join((*lines, "return None\n"))
     change(monkeypatch, "on_timer", "    match event:", f"{handler}    match event:")
@@ -79,20 +89,18 @@ def stuck_pair(**options):
     return asked("termination", PAPER, 4, 1, "AA??", views=1, fault=SILENCE, **options)
 
 
-@pytest.mark.parametrize("options", list_searches("sets"))
+@pytest.mark.parametrize("options", list_searches())
 def test_each_search_lets_an_added_timer_expire(options, monkeypatch) -> None:
     add_timer(monkeypatch, WRONG)
     assert_violated(idle(**options))
 
 
-@pytest.mark.slow
 def test_the_compiled_engine_lets_an_added_timer_expire(monkeypatch) -> None:
     pytest.importorskip("numba")
     add_timer(monkeypatch, WRONG)
     assert_violated(idle(engine="fast"))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("options", [{"network": "rounds"}, {"engine": "reduced"}], ids=str)
 @pytest.mark.parametrize("kind", list(TIMERS)[1:])
 def test_a_timer_expires_with_the_fields_that_it_has(kind, options, monkeypatch) -> None:
@@ -100,26 +108,25 @@ def test_a_timer_expires_with_the_fields_that_it_has(kind, options, monkeypatch)
     assert_violated(lying_primary(**options))
 
 
-@pytest.mark.parametrize("options", list_searches())
+@in_each_kind_of_search
 def test_a_timer_that_is_none_never_expires(options, monkeypatch) -> None:
     add_timer(monkeypatch, WRONG, timers=("None, None", "TimeOut(0)"))
     assert search(idle(**options)) is Status.VACUOUS  # Nobody decides.
 
 
-@pytest.mark.parametrize("options", list_searches())
+@in_each_kind_of_search
 def test_no_run_ends_while_an_added_timer_would_end_the_wait(options, monkeypatch) -> None:
     assert isinstance(search(stuck_pair(**options)), Run)
     add_timer(monkeypatch, (HAS_INPUT, DECIDES[1]))
     assert search(stuck_pair(**options)) is Status.HOLDS
 
 
-@pytest.mark.parametrize("options", list_searches())
+@in_each_kind_of_search
 def test_a_timer_without_consequences_hides_no_deadlock(options, monkeypatch) -> None:
     add_timer(monkeypatch, (f"not {IS_MARKED}", MARK))
     assert_violated(stuck_pair(**options))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("network", ["rounds", "asynchronous"])
 def test_a_timer_that_resends_in_vain_hides_no_deadlock(network, monkeypatch) -> None:
     add_timer(monkeypatch, (HAS_INPUT, "node.send(Commit(node.id, 0, 0, 0, node.reward))"))
@@ -138,7 +145,7 @@ def silent_primary(**options):
     return asked("decided-validity", TIMEOUTS, 6, 1, "?AA???", views=1, fault=SILENCE, **options)
 
 
-@pytest.mark.parametrize("options", list_searches())
+@in_each_kind_of_search
 @pytest.mark.parametrize("order", RACES)
 def test_an_added_timer_expires_before_or_after_the_timeouts(order, options, monkeypatch) -> None:
     condition, *lines = RACES[order]
@@ -146,7 +153,6 @@ def test_an_added_timer_expires_before_or_after_the_timeouts(order, options, mon
     assert_violated(silent_primary(**options))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("engine", ["auto", "reduced"])
 def test_in_rounds_no_added_timer_expires_while_a_message_is_on_its_way(
     engine, monkeypatch
@@ -157,14 +163,14 @@ def test_in_rounds_no_added_timer_expires_while_a_message_is_on_its_way(
     assert_violated(replace(question, network="lossy", losses=1, engine="reduced"))
 
 
-@pytest.mark.parametrize("options", list_searches())
+@in_each_kind_of_search
 def test_a_timer_that_the_readings_switch_off_expires_too(options, monkeypatch) -> None:
     rule = f"if {HAS_INPUT}: node.applies(Clause.CONSENSUS); _decide(node, 1)"
     change(monkeypatch, "on_timer", "return Reason.NOT_BINDING", f"{rule}\n            return None")
     assert_violated(idle(**options))
 
 
-@pytest.mark.parametrize("options", list_searches())
+@in_each_kind_of_search
 def test_an_end_of_rounds_that_is_added_expires_or_is_named(options, monkeypatch) -> None:
     add_timer(monkeypatch, WRONG, timers=(f"{SHIPPED}, {ENDED}", ENDED))
     if options.get("network") == "ordered":
@@ -173,7 +179,6 @@ def test_an_end_of_rounds_that_is_added_expires_or_is_named(options, monkeypatch
         assert_violated(idle(**options))
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("network", ["asynchronous", "rounds", "ordered"])
 def test_random_runs_let_an_added_timer_expire(network, monkeypatch) -> None:
     add_timer(monkeypatch, WRONG)
@@ -182,13 +187,11 @@ def test_random_runs_let_an_added_timer_expire(network, monkeypatch) -> None:
     assert any(one.violated for one in runs)
 
 
-@pytest.mark.slow
 def test_the_search_by_views_steps_aside_and_names_the_timer(monkeypatch) -> None:
     add_timer(monkeypatch)
     assert f"the timer {GRACE}" in obstacle_in_rules(Config(4, 1, samples=1))
 
 
-@pytest.mark.slow
 def test_a_check_shrinks_and_tells_a_run_with_an_added_timer(monkeypatch) -> None:
     add_timer(monkeypatch)
     (result,) = answer(lying_primary(network="rounds"), Limits(seconds=300)).results
@@ -238,7 +241,6 @@ def test_the_shipped_timers_have_known_lengths(readings) -> None:
     assert not added_timers(config, initial(config, 1))
 
 
-@pytest.mark.slow
 def test_a_node_that_counts_rounds_runs_an_added_timer(monkeypatch) -> None:
     accepted, first = "node.state.broadcast.accepted", "    if not isinstance(event, RoundEnded)"
     rule = f"    if event == CollectionClosed(9) and {accepted}: return settle(node, {accepted})\n"
@@ -249,7 +251,6 @@ def test_a_node_that_counts_rounds_runs_an_added_timer(monkeypatch) -> None:
     assert any(random_run(question, 0, number).violated for number in range(40))
 
 
-@pytest.mark.slow
 def test_the_proof_of_termination_names_a_timer_that_it_does_not_know(monkeypatch) -> None:
     monkeypatch.setattr(hardened, "events", events, raising=False)
     added = "again), events.CollectionClosed(9))"
@@ -257,6 +258,20 @@ def test_the_proof_of_termination_names_a_timer_that_it_does_not_know(monkeypatc
     config = Config(4, 1, HARDENED)
     broken = [name for name, holds in assumed_of(config, initial(config, 1)) if not holds]
     assert ["no timer `round_end`" in name for name in broken] == [True]
+
+
+def test_no_run_repeats_forever_beside_an_added_timer_that_would_end_it(monkeypatch) -> None:
+    """Two nodes wait for a quorum forever, unless the timer moves them on."""
+    shipped, first = "BallotTimeOut(sample, ballot, again)", "match event:"
+    monkeypatch.setattr(hardened, "events", events, raising=False)
+    edit(monkeypatch, hardened, "timers", shipped, "None, events.TimeOut(0)")
+    inputs = tuple(Delivery(node, Sample(0, 0)) for node in (1, 2))
+    config, predicted = Config(4, 1, HARDENED, samples=1), ({1: 0, 2: 0},)
+    run = Run(config, PARTIALLY_SYNCHRONOUS, 0, (1, 2), predicted, inputs, loop=Loop(10, 19))
+    assert confirmed_shift(run) is not None
+    rule = "if isinstance(event, events.TimeOut): return _change_ballot(node, 1)\n    "
+    change(monkeypatch, "on_timer", first, rule + first, module=hardened)
+    assert confirmed_shift(run) is None
 
 
 def test_a_simulation_runs_an_added_timer(monkeypatch) -> None:

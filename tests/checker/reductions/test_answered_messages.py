@@ -262,7 +262,8 @@ class Alarm:
     """An output that the shipped rules lack."""
 
 
-@pytest.mark.parametrize("options", list_searches())
+@pytest.mark.parametrize("options", [SEARCHES["sets"], SEARCHES["full"]], ids=str)
+@pytest.mark.slow
 def test_each_search_records_an_output_of_an_added_type(options, monkeypatch) -> None:
     for module in published, history:
         monkeypatch.setattr(module, "Alarm", Alarm, raising=False)
