@@ -5,7 +5,9 @@ from dataclasses import replace
 
 import pytest
 
-import poqi
+from poqi.checking.spelling import spell_violation
+from poqi_checker.answer import answer
+from poqi_checker.budget import Limits
 from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
 from poqi_checker.poqi_protocol.planner import directed, several_samples
@@ -29,21 +31,26 @@ __all__ = ["clock", "known_premises"]
 def play(**options):
     """Return the result of the runs after the induction has found that agreement holds."""
     question = asked("agreement", READINGS, network="rounds", abstract=("sample",), **options)
-    answer = begun(question)
-    answer.take([holding("agreement")])
-    play_several_samples(answer, question)
-    return answer.found.results[0]
+    partial = begun(question)
+    partial.take([holding("agreement")])
+    play_several_samples(partial, question)
+    return partial.found.results[0]
 
 
 @pytest.mark.slow
 def test_a_rule_that_deceives_the_induction_is_violated(monkeypatch) -> None:
     monkeypatch.setattr(published, "is_opaque", gc.is_tracked, raising=False)
     decide_wrongly_if(monkeypatch, "not is_opaque(state.sample) and state.sample == 4")
-    options = {"readings": ["timeout=vote", "conflict_after=1"], "predictions": "AAA"}
-    result = poqi.check(3, 0, "agreement,termination", abstract="heard,sample", **options)
-    assert result.verdicts == {"agreement": "violated", "termination": "holds"}
-    assert "predictions AAA,AAA,AAA,AAA,AAA" in result.text
-    assert result.counterexample is not None
+    options = {"network": "rounds", "abstract": ("heard", "sample")}
+    question = asked("agreement,termination", READINGS, 3, 0, "AAA", **options)
+    agreement, termination = answer(question).results
+    assert (agreement.method, bool(termination)) == (CheckMethod.RUN_AFTER_SEARCH, True)
+    assert agreement.predictions == ("AAA",) * len(agreement.run.predicted)
+    unshrunk = answer(question, Limits(shrinks=False)).results[0]
+    assert len(agreement.run.deliveries) < len(unshrunk.run.deliveries)
+    repeated = spell_violation("paper", question, agreement)
+    assert "AAA,AAA,AAA,AAA,AAA" in repeated
+    assert "--abstract" not in repeated
 
 
 @pytest.mark.slow_after_first
