@@ -122,6 +122,13 @@ def test_a_harmless_computed_attribute_keeps_the_holds(monkeypatch, statement, r
 
 
 @pytest.mark.slow
+def test_a_cached_property_of_the_number_of_samples_has_each_value(monkeypatch) -> None:
+    source = "@cached_property\ndef is_long(self): return self.samples > self.samples - 1"
+    found, _ = search_with(monkeypatch, Config, source, "assert not node.config.is_long")
+    assert found is Status.RULE_RAISES
+
+
+@pytest.mark.slow
 def test_a_constructor_that_needs_the_number_of_samples_is_named(monkeypatch) -> None:
     found, place = search_with(monkeypatch, Config, built_with("range(self.samples)"), "pass")
     assert found is Status.NEEDS_NUMBER

@@ -2,7 +2,7 @@
 
 Its number of samples is opaque, so nothing in it may come from the real number.  The constructor
 therefore runs once on an unknown number, and a rule that reads an attribute which depends on that
-is refused.  Cached properties are computed anew in each step.
+is refused.  A cached property is computed anew in each step, until it is seen not to depend on it.
 
 Real steps share one configuration, and here each gets a fresh one.  That is the same only if no
 step changes it, which is checked.
@@ -51,6 +51,8 @@ class OpaqueConfigs:
         self, config: Config, core: OpaqueCore, running: Callable[[], AbstractContextManager[None]]
     ) -> None:
         self._core, kind = core, core.copy(Config)
+        self._is_general = False
+        """True while all that the running step has computed is so for any number of samples."""
 
         def build(ask: Ask) -> dict[str, object] | None:
             samples = cast("int", _Count(ask))
@@ -84,10 +86,19 @@ class OpaqueConfigs:
             "proofs",
         }
 
-    def begin_step(self, samples: Position) -> Config:
-        """Return a fresh configuration with this number of ``samples``."""
+    def begin_step(self, ask: Ask, *, is_over: bool = False) -> Config:
+        """Return a fresh configuration, in which the current sample may or may not be the last.
+
+        With ``is_over``, the sample before it was the last.
+        """
+
+        def ask_about_samples() -> bool:
+            self._is_general = False
+            return ask()
+
+        self._is_general, more = not is_over, int(not is_over)
+        self._attributes["samples"] = Position(ask_about_samples, "sample", 1, more, more)
         config = object.__new__(self._kind)
-        self._attributes["samples"] = samples
         vars(config).update(self._attributes)
         self._core.kept.clear()
         for name in self._added:
@@ -102,3 +113,5 @@ class OpaqueConfigs:
             if value is not self._attributes.get(name, _MISSING):
                 if value is not cached.get(f"Config.{name}", _MISSING):
                     refuse_memory(f"Config.{name}")
+                if self._is_general and type(value) in (bool, int):  # This only saves time.
+                    self._attributes[name] = value
