@@ -99,6 +99,7 @@ def test_the_rules_with_a_clock_hold(pattern: str, name_sample: str) -> None:
         ("node.config.samples == 7", Status.NEEDS_NUMBER),
         ("type(state.sample) is int and state.sample > 7", Status.TELLS_STAND_IN),
         ("state.sample is state.opened", Status.TELLS_STAND_IN),
+        ("[state.sample].pop() is EARNED", Status.TELLS_STAND_IN),
         ("max(state.rewards) > 7", Status.OUT_OF_STEP),
         ("Fraction(15, 2) < penalised(node.reward)", Status.OUT_OF_STEP),
         ("not node.config.is_last(state.sample)", Status.OUT_OF_STEP),
@@ -122,6 +123,11 @@ def ends_with(statement: str) -> tuple:
 
 def on_timer(statement: str) -> tuple:
     return published, "on_timer", "    match event:", f"    {statement}\n    match event:"
+
+
+def if_stale(result: str) -> tuple:
+    line = "    if not node.outputs:"
+    return STEP, "step", line, f"    if reason is Reason.STALE: return {result}\n{line}"
 
 
 def leaves_with(arguments: str) -> tuple:
@@ -282,6 +288,14 @@ EDITS = {
     "old mail in a rare state": (
         heeds("reason is Reason.STALE and node.log.objectors == 7"),
         (Status.HEEDS_OTHERS, ", line 5, field log.objectors;"),
+    ),
+    "old mail that is called ignored, but is noted": (
+        if_stale("state._replace(proofs=(0,)), _IGNORED[reason]"),
+        (Status.HEEDS_OTHERS, "on a "),
+    ),
+    "old mail that has a further output": (
+        if_stale("state, (RewardsSoFar(()),)"),
+        (Status.HEEDS_OTHERS, "on a "),
     ),
     "an old timer": (
         on_timer(f"if event.view < node.state.view - 50: {NOTED}"),
@@ -450,12 +464,19 @@ def test_what_a_reason_advises_keeps_the_holds(monkeypatch) -> None:
 
 @pytest.mark.slow
 def test_a_run_that_no_real_rewards_allow_names_the_comparison(monkeypatch) -> None:
-    again = f"{DECIDES.strip()}state.sample, label, state.view, DecisionRule.CONSENSUS))"
-    edit(monkeypatch, *in_decision(f"if node.reward < 0: {again}"))
-    case = case_of("A", READINGS, 0, fault=NONE)
-    result = AbstractEngine(FIELDS, [case]).answer(case, [property_named("integrity")], Budget())
-    assert result.findings["integrity"] in (Status.SPURIOUS, Status.OUT_OF_STEP)
-    assert ", line 7" in result.met.place
+    line = "    label = label_of(prediction)"
+    edit(
+        monkeypatch,
+        published,
+        "propose_if_primary",
+        line,
+        f"    prediction += node.reward < 0\n{line}",
+    )
+    case = case_of("AAA", READINGS, 0, fault=NONE)
+    valid = property_named("decided-validity")
+    result = AbstractEngine(FIELDS, [case]).answer(case, [valid], Budget())
+    assert result.findings[valid.name] is Status.SPURIOUS
+    assert ", line 7; let the property hold for either result" in result.met.place
 
 
 @pytest.mark.parametrize("compare", [eq, ne, lt, le, gt, ge])

@@ -9,8 +9,10 @@ from poqi.checking.spelling import spell_violation
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import QuestionError
+from poqi_checker.poqi_protocol.adversary import copy_runs
+from poqi_checker.poqi_protocol.adversary.liar_copies import LiarCopies
 from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
-from poqi_checker.poqi_protocol.planner import directed, several_samples
+from poqi_checker.poqi_protocol.planner import directed
 from poqi_checker.poqi_protocol.planner.several_samples import play_several_samples
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_core.protocols import published
@@ -89,21 +91,28 @@ def test_a_rule_that_raises_in_a_later_sample_gets_no_holds(monkeypatch) -> None
 )
 def test_each_run_is_within_the_bounds(monkeypatch, options: dict) -> None:
     cases, copied = [], []
+
+    def note_copies(rules, case, *rest, **named):
+        copied.append(case)
+        return LiarCopies(rules, case, *rest, **named)
+
     monkeypatch.setattr(directed, "has_passed", lambda _: False)
     monkeypatch.setattr(directed, "note_passes", lambda *_: None)
     monkeypatch.setattr(directed, "run_of", lambda _, case, *rest: cases.append(case))
+    monkeypatch.setattr(copy_runs, "LiarCopies", note_copies)
     monkeypatch.setattr(
-        several_samples.CopyRuns, "play", lambda runs, *_: copied.append(runs.play_next())
+        copy_runs.CopyRuns, "play", lambda runs, *_: [runs.play_next() for _ in range(4)]
     )
     assert play(**options)
     question = asked("agreement", READINGS, network="rounds", **options)
     assert {len(case.predicted) for case in cases} == {2, 3, 6}
-    assert [len(run.predicted) for run in copied] == [6]
-    for case in cases:
+    assert {len(case.predicted) for case in copied} == {6}
+    for case in cases + copied:
         assert (case.views, case.start_view) == (4, question.start_view)
         assert case.byzantine in question.placements
         unpredicted = max(len({*range(case.labels)} - {*row}) for row in case.predicted)
-        assert case.labels == 1 if question.adversary_labels else unpredicted == 1
+        assert case.labels == 1 if question.adversary_labels else unpredicted <= 1
+        assert unpredicted == 1 or case in copied or question.adversary_labels
         assert question.predictions in (None, tuple(set(case.predicted)))
 
 
