@@ -396,7 +396,8 @@ class MacroSteps(StateSpace[Vector, Event], Generic[State, Event, Message, Shown
 
         This cycle follows the events that :meth:`run` returns for the same arguments.
         """
-        if violated in self.processes.broken(vectors[-1]).always:
+        # A system that may rest has no cycles; what it resends in vain is none.
+        if self._may_rest or violated in self.processes.broken(vectors[-1]).always:
             return ()
         ends = list(vectors[-1])
         for index in range(len(ends)):

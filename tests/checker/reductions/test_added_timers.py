@@ -21,9 +21,11 @@ from poqi_core.protocols import broadcast, hardened, published
 from poqi_core.protocols.running_timers import added_timers, running_timers
 from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS
 from poqi_core.runs.endless_runs import confirmed_shift
-from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS, SILENCE
+from poqi_core.runs.faults_and_networks import BYZANTINE, PARTIALLY_SYNCHRONOUS, SILENCE
 from poqi_core.runs.possible_events import DepartureError, Execution
 from poqi_core.runs.run import Delivery, Loop, Run
+from poqi_runner.simulation.network import NodeCopy, SendingOrder
+from poqi_runner.simulation.plain import PlainExchange
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked
 from tests.checker.helpers.single_searches import (
@@ -274,5 +276,21 @@ def test_no_run_repeats_forever_beside_an_added_timer_that_would_end_it(monkeypa
     assert confirmed_shift(run) is None
 
 
+def test_no_state_is_dominated_in_which_a_timer_has_an_effect(monkeypatch) -> None:
+    """The timer needs a lie that the node only counts, which the search would put off forever."""
+    question = replace(idle(network="rounds", engine="reduced"), fault=BYZANTINE)
+    assert not isinstance(search(question), Run)
+    is_lied_to = f"{HAS_INPUT} and any(tally.label == 1 for tally in node.log.commits)"
+    rule = f"if not ({is_lied_to}): return Reason.NOT_BINDING\n{' ' * 12}"
+    rule += "node.applies(Clause.CONSENSUS); return _decide(node, 1)"
+    change(monkeypatch, "on_timer", "return Reason.NOT_BINDING", rule)
+    assert_violated(question)
+
+
 def test_a_simulation_runs_an_added_timer(monkeypatch) -> None:
     add_timer(monkeypatch, (HAS_INPUT, DECIDES[1]))
+    config = Config(4, 1, samples=1)
+    copies = [NodeCopy(initial(config, node), None) for node in (1, 2)]
+    exchange = PlainExchange(config, copies, SendingOrder())
+    exchange.simulate_sample(0, [0, 0, 1, 0], {})
+    assert [[one.label for one in node.decided] for node in exchange.honest] == [[0], [1]]
