@@ -1,11 +1,16 @@
 """Confirm the repair of docs/guide/repair.md in all its cases, and refute its four ablations.
 
-    python benchmarks/repair.py --beside OLD/.venv/bin/python
+    python benchmarks/repair.py
     python benchmarks/repair.py --only "no lock"
+    python benchmarks/repair.py --beside OLD/.venv/bin/python
 
 Each check has a patched copy of ``poqi_core``, an empty cache and one worker.  The unit of time is
-README's check; with ``--beside``, in that installation.  The script fails if a verdict is wrong, a
-trace does not replay, or the repair takes over 200 units or 3 GiB.  It runs for about ten minutes.
+README's check.  The script fails if a verdict is wrong, a trace does not replay, or the repair
+takes over 200 units or 3 GiB.
+
+With ``--beside``, it compares the CPU time of two installations instead, in turns, on four cases:
+one for each place of the liar.  The cases of an installation share one cache, since a check of all
+cases also tests its premises only once.  With ``--all-cases``, it compares that check.
 """
 
 import argparse
@@ -13,17 +18,20 @@ import json
 import shutil
 import subprocess
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
-from check import README, measure_first_time, time_command
-
-import poqi_core
+from check import README, Timing, measure_first_time, time_command
 
 PATCH = Path(__file__).resolve().parents[1] / "docs" / "guide" / "repair.patch"
 
 CHECK = "check -n 4 -f 1 --reading timeout=vote --reading own_vote=returned --workers 1 --json"
+
+OF_THE_REPAIR = "--abstract rewards,heard,sample --property agreement,total-order,termination"
+
+CASES = "AAB?", "AA?B", "A?AB", "?AAB"
 
 MOST_UNITS = 200
 MOST_MEBIBYTES = 3 * 1024
@@ -49,10 +57,11 @@ ABLATIONS = (
 )
 
 
-def build_core(folder: str, ablation: Ablation | None) -> None:
-    """Put the repaired core into ``folder``, without the rule that ``ablation`` takes away."""
-    core = Path(folder, "poqi_core")
-    shutil.copytree(poqi_core.__path__[0], core, ignore=shutil.ignore_patterns("__pycache__"))
+def build_core(folder: str, ablation: Ablation | None, python: str = sys.executable) -> None:
+    """Put the repaired core of ``python`` into ``folder``, without the rule of ``ablation``."""
+    core, where = Path(folder, "poqi_core"), "import poqi_core; print(poqi_core.__path__[0])"
+    shipped = subprocess.check_output([python, "-c", where], cwd=folder, text=True).strip()
+    shutil.copytree(shipped, core, ignore=shutil.ignore_patterns("__pycache__"))
     subprocess.run(["git", "apply", str(PATCH)], cwd=folder, check=True)
     if ablation is not None:
         rules = core / "protocols" / "published.py"
@@ -62,31 +71,58 @@ def build_core(folder: str, ablation: Ablation | None) -> None:
         rules.write_text(text.replace(ablation.old, ablation.new), "utf-8")
 
 
-def measure(ablation: Ablation | None, unit_python: str) -> bool:
+def measure(ablation: Ablation | None) -> bool:
     """Print the line of the repair, or of an ablation; return whether all is as it should be."""
-    options = "--abstract rewards,heard,sample --property agreement,total-order,termination"
+    options = OF_THE_REPAIR
     if ablation is not None:
         options = f"--abstract rewards,heard --property {ablation.violates}"
         options += f" --predictions {ablation.case} --adversary-labels 2 --trace out.itf.json"
-    before, _ = measure_first_time(unit_python, README)
+    before, _ = measure_first_time(sys.executable, README)
     with TemporaryDirectory() as folder:
         build_core(folder, ablation)
         timing = time_command(sys.executable, f"{CHECK} {options}", folder)
-        unit = (before + measure_first_time(unit_python, README)[0]) / 2
+        unit = (before + measure_first_time(sys.executable, README)[0]) / 2
         report = json.loads(timing.printed)
         found = ", ".join(f"{one['property']} {one['summary']}" for one in report["results"])
         if ablation is None:
-            holds = all(
-                one["verdict"] == "holds" and not one["vacuous"] for one in report["results"]
-            )
             is_within = timing.cpu <= MOST_UNITS * unit and timing.mebibytes <= MOST_MEBIBYTES
-            is_right = holds and is_within and report["instances_finished"] == 16
+            is_right = holds(timing) and is_within and report["instances_finished"] == 16
         else:
             is_right = report["verdict"] == "violated" and replays(folder)
     cells = f"{unit:8.1f}{timing.cpu:8.0f}{timing.cpu / unit:7.0f}{report['states']:9,}"
     name = "the repair" if ablation is None else ablation.name
     print(f"{cells}{timing.mebibytes:7,}  {name}: {found}", flush=True)
     return is_right
+
+
+def holds(timing: Timing) -> bool:
+    """Return whether every property of a check holds, and none vacuously."""
+    results = json.loads(timing.printed)["results"]
+    return all(one["verdict"] == "holds" and not one["vacuous"] for one in results)
+
+
+def compare(other_python: str, cases: Sequence[str]) -> None:
+    """Print the CPU seconds of both installations for each of ``cases``; "" is all cases."""
+    print(f"{'other':>7}{'this':>7}{'ratio':>7}{'MiB':>7}{'MiB':>7}  case")
+    sums = [0.0, 0.0]
+    with TemporaryDirectory() as old, TemporaryDirectory() as new:
+        both = (other_python, old), (sys.executable, new)
+        for python, folder in both:
+            build_core(folder, None, python)
+        for case in cases:
+            command = f"{CHECK} {OF_THE_REPAIR}" + (case and f" --predictions {case}")
+            other, this = (time_command(python, command, folder) for python, folder in both)
+            if not (holds(other) and holds(this)):
+                sys.exit(f"the repair does not hold in {case or 'all cases'}")
+            sums = [sums[0] + other.cpu, sums[1] + this.cpu]
+            memory = f"{other.mebibytes:7,}{this.mebibytes:7,}"
+            print(f"{_in_cells(other.cpu, this.cpu)}{memory}  {case or 'all'}", flush=True)
+    if len(cases) > 1:
+        print(f"{_in_cells(*sums)}{'':14}  together")
+
+
+def _in_cells(other: float, this: float) -> str:
+    return f"{other:7.0f}{this:7.0f}{this / other:7.2f}"
 
 
 def replays(folder: str) -> bool:
@@ -97,16 +133,19 @@ def replays(folder: str) -> bool:
 
 
 def main() -> None:
-    """Print a line for the repair and for each ablation."""
+    """Print a line for the repair and for each ablation, or compare two installations."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--beside", metavar="PYTHON", help="the Python of another installation")
     parser.add_argument("--only", metavar="WORDS", default="", help="only lines with these words")
+    parser.add_argument("--all-cases", action="store_true", help="compare all 16 cases, not four")
     options = parser.parse_args()
-    unit_python = str(Path(options.beside or sys.executable).absolute())
+    if options.beside:
+        compare(str(Path(options.beside).absolute()), [""] if options.all_cases else CASES)
+        return
     lines = {"the repair": None, **{ablation.name: ablation for ablation in ABLATIONS}}
     print(f"{'unit, s':>8}{'CPU s':>8}{'ratio':>7}{'states':>9}{'MiB':>7}")
     chosen = [name for name in lines if options.only in name]
-    if missed := [name for name in chosen if not measure(lines[name], unit_python)]:
+    if missed := [name for name in chosen if not measure(lines[name])]:
         sys.exit(f"over a bound, or without the right verdict: {', '.join(missed)}")
 
 
