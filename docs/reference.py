@@ -286,8 +286,8 @@ _GIVENS = """\
 # What the searches take as given
 
 A search cannot try everything, so each `holds` rests on statements about the rules. They are
-true of the shipped rules, and an edit can make one false. `--verbose` names those that a check has
-used, in the same words.
+true of the shipped rules, and an edit can make one false. `--verbose` names the premises of
+a check's shortcuts, and what it has watched, in the same words.
 
 A *watched* statement is checked in every step that the search takes. A *tested* one is tried
 on [random events](reductions.md#only-tested), which can miss a rare state.

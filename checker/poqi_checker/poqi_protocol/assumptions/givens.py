@@ -51,7 +51,8 @@ class Given(Enum):
         "a node runs no other timers than timers() returns",
         _ALL,
         "Watched: the searches of all nodes call `timers()` in every state that they reach.",
-        "The search by views steps aside if `timers()` is edited.",
+        "If `timers()` is edited, the search by views and the reductions step aside. The induction "
+        "over samples and the proof of termination name a timer that they do not know.",
     )
     IDLE_TIMERS = (
         "the timers that the readings switch off have no effect",
@@ -62,7 +63,9 @@ class Given(Enum):
     COPIES = (
         "a second copy of a message has no effect",
         "in rounds, and by views",
-        "Watched: if a node is due two equal messages, the second is tried in each later state.",
+        "Watched: if a node is due two equal messages, the second is tried in each later state. "
+        "With ballots, a resent message replaces an equal one that still waits, which is not "
+        "watched.",
         "`undetermined`, unless a run with both copies violates the property",
     )
     BOUNDS = (
@@ -131,6 +134,18 @@ class Given(Enum):
         _VIEWS,
         "Tested: a copy of a node gets the same random events in view 0, with other names.",
         "All nodes are searched together.",
+    )
+    ALONE = (
+        "one node alone finishes the same samples, whatever its rewards and labels",
+        "one node alone",
+        "Tested on 4,000 random views.",
+        "Every prediction is searched.",
+    )
+    ORDER = (
+        "the outcome of evidence does not depend on the order of the nodes",
+        "all that compute each outcome of evidence, and `certify`",
+        "Tested on 200 random sets of predictions.",
+        "Every order is tried.",
     )
     OPAQUE = (
         "no rule tells an opaque number from a real one in a way that the scan does not know",
