@@ -21,7 +21,6 @@ from typing import NamedTuple
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.adversary.copy_runs import CopyRuns
-from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
 from poqi_checker.question import Question, properties_named
 from poqi_checker.verdict import Verdict
@@ -36,6 +35,9 @@ from tests.checker.helpers.edit_trials import (
 )
 from tests.checker.helpers.partial_answers import asked
 from tests.checker.helpers.written_edits import KINDS_BEYOND_LISTS, Edit, Read, applied, write_edits
+
+RUNS = 1_000
+"""The runs of the judge; a check of such a case plays a fifth of them."""
 
 SECONDS = 60
 """The CPU time of one edit, against hangs."""
@@ -77,7 +79,7 @@ def try_edit(edit: Edit) -> Trial:
     try:
         with applied(edit), cpu_limit(SECONDS):
             judge = CopyRuns(replace(question, properties=JUDGED))
-            judge.play(5 * Effort(question).runs_with_copies)
+            judge.play(RUNS)
             if judge.error is not None:
                 raise judge.error
             refuted = set(judge.violations)
