@@ -14,11 +14,14 @@ import itf_py
 import pytest
 
 from poqi.command_line.errors import failure
+from poqi.main import main
 from poqi_common.errors import Exit
 from poqi_core.messages.events import Event, TimeOut
 from poqi_core.messages.message_types import Decision
+from poqi_core.protocols import published
 from poqi_traces import TraceError
 from poqi_traces.itf.codec import Json, UnstorableError, decode, encode, parse
+from tests.checker.helpers.edited_functions import edit
 from tests.soaking import scaled
 
 
@@ -143,6 +146,18 @@ def test_any_other_value_is_refused_with_its_field_and_type(
     with pytest.raises(UnstorableError, match=rf"store Vote\.added, .* the type {found};") as error:
         encode(tuple[kind, ...], (kind(value),))
     assert failure(error.value, []) == (str(error.value), Exit.MISUSE)
+
+
+@pytest.mark.slow
+def test_a_check_reports_a_violation_that_it_cannot_store(monkeypatch, capsys, tmp_path) -> None:
+    edit(monkeypatch, published, "on_preprepare", "heard=True", "heard=range(1)")
+    options = "-n 4 -f 1 --network rounds --predictions AAB? --property view-consistency --first"
+    file = tmp_path / "run.itf.json"
+    assert main(["check", *options.split(), "--workers", "1", "--trace", str(file)]) == 1
+    printed = capsys.readouterr()
+    assert "violated" in printed.out
+    assert "cannot store ViewLog.heard" in " ".join(printed.err.split())
+    assert not file.exists()
 
 
 def test_an_annotation_that_cannot_be_resolved_is_named() -> None:

@@ -13,7 +13,7 @@ from poqi_checker.question import Question
 
 
 @pytest.fixture(autouse=True)
-def runs(monkeypatch) -> SimpleNamespace:
+def runs(monkeypatch, without_runs_with_copies) -> SimpleNamespace:
     """Count the random runs of each property in ``played``, without playing them.
 
     ``violate`` maps a property's name to the number of the run that violates it.  ``error`` is that

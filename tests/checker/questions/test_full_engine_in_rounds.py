@@ -25,7 +25,8 @@ from tests.checker.helpers.published_readings import random_published_readings
 from tests.checker.helpers.random_questions import random_pattern
 from tests.soaking import in_soak, seed_range
 
-pytestmark = pytest.mark.slow  # Runs a search.
+# Each test runs a search.
+pytestmark = [pytest.mark.slow, pytest.mark.usefixtures("without_runs_with_copies")]
 
 QUICK = Limits(shortest_work=0, shrinks=False)
 
