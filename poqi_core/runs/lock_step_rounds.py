@@ -33,6 +33,7 @@ from poqi_core.node.step_outputs import IgnoredEvent, Output, Send
 from poqi_core.protocols.running_timers import (
     TIME_OUTS,
     duration,
+    round_end,
     sort_timers,
 )
 from poqi_core.runs.refusal import Refusal
@@ -141,6 +142,7 @@ class RoundRules:
         self.came_from: dict[int, int] = {}
         self.doubled: set[int] = set()
         self._timers: dict[int, NodeTimers] = {}
+        self._heeded: dict[int, list[int]] = {}
 
     def effect(self, state: int, event: int) -> Effect:
         """Return the effect of ``event`` on a node in ``state``.  Results are cached."""
@@ -242,14 +244,31 @@ class RoundRules:
 
     def timers_before_round_end(self, here: NodeInRound) -> Sequence[int]:
         """Return the added timers that can expire as the node waits only for its round to end."""
-        added = [
-            timer
-            for timer in self.added_timers(here)
-            if not isinstance(self.effect(here.state, timer).outputs[0], IgnoredEvent)
-        ]
+        added = self._heeded_timers(here)
         left = self.pending(here, losses=0) if added else []
         is_idle = len(left) == 1 and isinstance(self.events.values[left[0]], RoundEnded)
         return added if is_idle else ()
+
+    def _heeded_timers(self, here: NodeInRound) -> Sequence[int]:
+        """Return the added timers that the node does not ignore.
+
+        The others get no number, since the numbers of events decide among equally good runs.
+        """
+        if here.crashed or here.round_over or not self.is_within_limits(here.state):
+            return ()
+        if here.state not in self._heeded:
+            state = self.states.values[here.state]
+            timers = sort_timers(self._run.config, state).added
+            if self._run.config.has_broadcast:  # It has timers that it always ignores.
+                said = ((timer, step(self._run.config, state, timer)[1]) for timer in timers)
+                timers = tuple(t for t, outputs in said if not isinstance(outputs[0], IgnoredEvent))
+            numbers = [self.events.number(timer) for timer in timers]
+            self._heeded[here.state] = [
+                timer
+                for timer in numbers
+                if not isinstance(self.effect(here.state, timer).outputs[0], IgnoredEvent)
+            ]
+        return self._heeded[here.state]
 
     def premature_timers(self, here: NodeInRound) -> list[int]:
         """Return the timers that can expire before their time, which counts as a loss."""
@@ -388,7 +407,8 @@ class RoundRules:
 
     def with_added_timers(self, here: NodeInRound) -> NodeInRound:
         """Return the node as it begins an idle round, in which its added timers may expire."""
-        added = self.added_timers(here)
+        counts_rounds = self._run.config.has_broadcast
+        added = self._heeded_timers(here) if counts_rounds else self.added_timers(here)
         return here._replace(uncertain=here.uncertain.union(added)) if added else here
 
     def with_timers_postponed(self, begun: Sequence[NodeInRound]) -> tuple[NodeInRound, ...] | None:
@@ -501,9 +521,9 @@ class RoundRules:
         awaited = awaited_sample(state)
         if awaited is not None and awaited < len(predicted):
             yield self.events.number(Sample(awaited, predicted[awaited].get(state.node, 0)))
-        end = self.running_timers(here.state).round_end
+        end = round_end(self._run.config, state)
         if end is not None:
-            yield end
+            yield self.events.number(end)
 
     def count_arrivals(self, packets: Iterable[int], number: int) -> Counter[tuple[int, int]]:
         """Count each ``(place, event)``, if ``packets`` arrive in round ``number``."""
