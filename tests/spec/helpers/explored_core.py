@@ -112,7 +112,7 @@ class _Batches(PoqiSystem):
         yield from (
             PossibleEvent(event, None) for event in batches(self.instance, node, self._inputs)
         )
-        yield from self._in_ballots()
+        yield from (PossibleEvent(timer, None) for timer in self._list_shipped_timers())
 
 
 def _asynchronous(system: PoqiSystem, most: int) -> Explored | None:
