@@ -55,8 +55,8 @@ ORDER = {
     "poqi_common": "",
     "poqi_traces": "itf shrinking counterfactuals text drawings custom tla",
     "poqi_checker": "engine symbolic composable question poqi_protocol answer",
-    "poqi_checker.poqi_protocol": "results assumptions adversary monolithic compositional "
-    "conformance proofs evidence planner analyses",
+    "poqi_checker.poqi_protocol": "plain_search results assumptions adversary monolithic "
+    "abstraction compositional conformance proofs evidence planner analyses",
     "poqi_custom": "processes network steps properties runs search fuzzing proof effort "
     "saving regression protocol membership examples",
     "poqi_runner": "errors arrays provenance formats reading votes simulation voting report "
@@ -160,6 +160,23 @@ def test_a_package_imports_only_the_packages_that_it_may(package: str) -> None:
     ours = [found for found in imports_of(package) if found.top in PACKAGES]
     ours = [found for found in ours if found.path != Path("checker/poqi_checker/model.py")]
     assert [found for found in ours if found.top not in MAY_IMPORT[package]] == []
+
+
+PLAIN_SEARCH = "poqi_checker.poqi_protocol.plain_search"
+
+
+def test_the_plain_search_can_be_read_by_itself() -> None:
+    allowed = PLAIN_SEARCH, "poqi_core", "poqi_checker.instance", "poqi_checker.budget"
+    prefixes = tuple(f"{module}." for module in (*allowed, "poqi_traces.effects"))
+    ours = [found for found in imports_of(PLAIN_SEARCH) if found.top in PACKAGES]
+    assert ours
+    assert [found for found in ours if not f"{found.module}.".startswith(prefixes)] == []
+
+
+@pytest.mark.parametrize("package", [PLAIN_SEARCH, "poqi_checker.poqi_protocol.abstraction"])
+def test_the_head_of_a_search_names_each_of_its_files(package: str) -> None:
+    named = re.findall(r":mod:`\.(\w+)`", import_module(package).__doc__)
+    assert sorted(["__init__", *named]) == [path.stem for path in sources(package)]
 
 
 def test_the_core_imports_little_of_the_standard_library_and_nothing_else() -> None:

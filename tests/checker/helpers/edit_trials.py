@@ -27,12 +27,12 @@ from typing import NamedTuple
 
 from poqi_checker.budget import Budget
 from poqi_checker.instance import Instance, pattern_text
+from poqi_checker.poqi_protocol.abstraction.engine import list_attempts
+from poqi_checker.poqi_protocol.abstraction.search import OutdatedError
+from poqi_checker.poqi_protocol.abstraction.steps import UnsupportedError
 from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
-from poqi_checker.poqi_protocol.monolithic.abstract_engine import list_attempts
-from poqi_checker.poqi_protocol.monolithic.abstract_search import OutdatedError
-from poqi_checker.poqi_protocol.monolithic.abstract_steps import UnsupportedError
-from poqi_checker.poqi_protocol.monolithic.state_sets import StateSetSearch
 from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine
+from poqi_checker.poqi_protocol.plain_search.state_sets import StateSetSearch
 from poqi_checker.poqi_protocol.planner.all_cases import INTEGRITY, by_one_node, by_single_views
 from poqi_checker.poqi_protocol.planner.hidden_behaviour import doubt_hidden_behaviour
 from poqi_checker.poqi_protocol.planner.methods import METHODS, ask

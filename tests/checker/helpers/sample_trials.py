@@ -19,7 +19,7 @@ import pytest
 
 from poqi_checker.budget import Budget
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.monolithic.abstract_engine import AbstractEngine
+from poqi_checker.poqi_protocol.abstraction.engine import AbstractEngine
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_checker.question import OF_ANY_SAMPLE, properties_named
 from poqi_core.history import Facet

@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from poqi_checker.budget import Budget
-from poqi_checker.poqi_protocol.monolithic.abstract_engine import AbstractEngine
+from poqi_checker.poqi_protocol.abstraction.engine import AbstractEngine
 from poqi_checker.poqi_protocol.monolithic.engine import explore
 from poqi_checker.poqi_protocol.monolithic.ordered_search import OrderedSearch
 from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine

@@ -8,8 +8,8 @@ import pytest
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Budget
-from poqi_checker.poqi_protocol.monolithic import abstract_scan
-from poqi_checker.poqi_protocol.monolithic.abstract_engine import AbstractEngine
+from poqi_checker.poqi_protocol.abstraction import scan as abstract_scan
+from poqi_checker.poqi_protocol.abstraction.engine import AbstractEngine
 from poqi_checker.poqi_protocol.planner import unreached_edits
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_common import edited_lines

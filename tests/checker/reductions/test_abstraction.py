@@ -11,15 +11,15 @@ import pytest
 from poqi_checker.answer import answer
 from poqi_checker.budget import Budget, ExhaustedError, Limits
 from poqi_checker.instance import Instance
+from poqi_checker.poqi_protocol.abstraction import engine as abstract_engine
+from poqi_checker.poqi_protocol.abstraction import scan as abstract_scan
+from poqi_checker.poqi_protocol.abstraction import steps as abstract_steps
+from poqi_checker.poqi_protocol.abstraction.engine import AbstractEngine, list_attempts
+from poqi_checker.poqi_protocol.abstraction.search import AbstractRules, OutdatedError
+from poqi_checker.poqi_protocol.abstraction.steps import UnsupportedError
 from poqi_checker.poqi_protocol.monolithic import (
-    abstract_engine,
-    abstract_scan,
-    abstract_steps,
     state_sets_engine,
 )
-from poqi_checker.poqi_protocol.monolithic.abstract_engine import AbstractEngine, list_attempts
-from poqi_checker.poqi_protocol.monolithic.abstract_search import AbstractRules, OutdatedError
-from poqi_checker.poqi_protocol.monolithic.abstract_steps import UnsupportedError
 from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import Status

@@ -13,10 +13,10 @@ import pytest
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Budget
+from poqi_checker.poqi_protocol.abstraction import any_sample as abstract_sample
+from poqi_checker.poqi_protocol.abstraction.engine import AbstractEngine
+from poqi_checker.poqi_protocol.abstraction.opaque_numbers import Position, list_branches
 from poqi_checker.poqi_protocol.assumptions import node_steps
-from poqi_checker.poqi_protocol.monolithic import abstract_sample
-from poqi_checker.poqi_protocol.monolithic.abstract_engine import AbstractEngine
-from poqi_checker.poqi_protocol.monolithic.abstract_numbers import Position, list_branches
 from poqi_checker.poqi_protocol.results import cache
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_common.core_edits import edited_rules

@@ -11,7 +11,7 @@ from poqi.checking.scope import Scope
 from poqi.checking.scope_text import describe_scope
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
-from poqi_checker.poqi_protocol.assumptions import node_steps, omitted_lies
+from poqi_checker.poqi_protocol.assumptions import node_steps
 from poqi_checker.poqi_protocol.assumptions.node_steps import list_node_steps
 from poqi_checker.poqi_protocol.assumptions.omitted_lies import find_omitted_lie
 from poqi_checker.poqi_protocol.assumptions.scores import find_scores_in_rewards, find_use_of_scores
@@ -299,15 +299,6 @@ def test_an_edit_that_no_search_reaches_is_noticed(name, monkeypatch) -> None:
     change, (test, readings, reason) = HIDDEN_EDITS[name]
     edit(monkeypatch, *change)
     assert re.search(reason, find(test, readings) or "")
-
-
-@pytest.mark.slow  # Takes varied steps.
-@few_steps
-def test_a_field_that_liars_are_not_known_to_vary_is_noticed(monkeypatch) -> None:
-    known = omitted_lies._FIELDS_IN_VIEWS - {"objection"}
-    monkeypatch.setattr(omitted_lies, "_FIELDS_IN_VIEWS", known)
-    harmless(monkeypatch)
-    assert "a ViewChange with another objection" in find(find_omitted_lie)
 
 
 IS_NORMAL = "abs(sum(prediction.vector) - 1) < 1e-6"

@@ -13,8 +13,8 @@ import pytest
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
+from poqi_checker.poqi_protocol.abstraction.steps import AbstractSteps
 from poqi_checker.poqi_protocol.compositional.named_fields import find_named_field
-from poqi_checker.poqi_protocol.monolithic.abstract_steps import AbstractSteps
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.vacuity import by_bounds
 from poqi_checker.question import Question

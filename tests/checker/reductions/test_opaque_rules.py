@@ -8,8 +8,8 @@ from textwrap import dedent
 import pytest
 
 from poqi_checker.instance import Instance
+from poqi_checker.poqi_protocol.abstraction.premises import find_later_use_of_scores
 from poqi_checker.poqi_protocol.assumptions import node_steps
-from poqi_checker.poqi_protocol.monolithic.abstract_premises import find_later_use_of_scores
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_core.config import Config
 from poqi_core.node.node_in_step import Node

@@ -2,8 +2,10 @@
 
 from itertools import islice
 
-from poqi_checker.poqi_protocol.monolithic.node_events import NodeEvents, SharedRules
+from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
+from poqi_checker.poqi_protocol.monolithic.skipped_events import premise_of
 from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem
+from poqi_checker.poqi_protocol.plain_search.node_events import NodeEvents, SharedRules
 from poqi_core.messages.events import Sample
 from tests.checker.helpers.random_questions import questions_in_small_rounds
 from tests.soaking import scaled
@@ -17,7 +19,7 @@ def test_in_each_state_the_lies_are_all_that_change_it() -> None:
     for question in islice(questions_in_small_rounds(0), scaled(ci=3, soak=40)):
         (case,) = question.instances()
         rules = SharedRules(case.run("rounds", ()))
-        events = NodeEvents(PoqiSystem(case), rules)
+        events = NodeEvents(case, rules, byzantine_messages, premise_of(PoqiSystem(case), rules))
         sample = rules.events.number(Sample(0, 0))
         states = [rules.effect(here.state, sample).state for here in rules.start]
         for state in islice(filter(rules.is_within_limits, states), scaled(ci=25, soak=100)):

@@ -14,7 +14,7 @@ from tempfile import TemporaryDirectory
 import pytest
 
 from poqi_checker.poqi_protocol.monolithic import state_sets_engine
-from poqi_checker.poqi_protocol.monolithic.node_events import NodeEvents
+from poqi_checker.poqi_protocol.plain_search.node_events import NodeEvents
 from poqi_checker.poqi_protocol.planner import read_fields
 from poqi_core.properties import property_named
 from poqi_core.protocols import published

@@ -24,9 +24,15 @@ from poqi_common.terminal import fitted
             "#####............... 4 of 16 cases, 120,000 states, 12,000/s, frontier 5,000, "
             "depth 9, 52 MiB, 10 s",
         ),
+        (Progress(16, 16, 1_000, 0, 0, 2 * 1024), "1,000 states, 100/s, 2 MiB, 10 s"),
         (
-            Progress(16, 16, 1_000, 0, 0, 2 * 1024),
-            "looking for a shortest counterexample, 1,000 states, 100/s, 2 MiB, 10 s",
+            Progress(16, 16, 1_000, 0, 0, 2 * 1024, ("agreement",), views=(4, 4)),
+            "violated: agreement, looking for a shortest counterexample, 1,000 states, 100/s, "
+            "2 MiB, 10 s",
+        ),
+        (
+            Progress(0, 1, 1_000, 0, 0, 2 * 1024, views=(3, 8)),
+            "3 of 8 views reached, 1,000 states, 100/s, 2 MiB, 10 s",
         ),
         (Progress(0, 1, 1_000, 0, 0, 2 * 1024), "1,000 states, 100/s, 2 MiB, 10 s"),
         (

@@ -9,9 +9,9 @@ does not depend on the number of processes.
 from dataclasses import replace
 
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.monolithic.node_events import SharedRules
 from poqi_checker.poqi_protocol.monolithic.rounds import KnownRounds, LockStepTables
 from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem
+from poqi_checker.poqi_protocol.plain_search.node_events import SharedRules
 from poqi_core.history import Facet, Record
 
 MOST_STATES = 100_000

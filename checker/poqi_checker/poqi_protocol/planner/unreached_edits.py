@@ -27,9 +27,9 @@ from poqi_checker.poqi_protocol.adversary.player import (
 )
 from poqi_checker.poqi_protocol.adversary.simulation import run_of
 from poqi_checker.poqi_protocol.conformance.shipped import is_edited
-from poqi_checker.poqi_protocol.monolithic.node_events import SharedRules
-from poqi_checker.poqi_protocol.monolithic.state_sets import StateSetSearch
 from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine
+from poqi_checker.poqi_protocol.plain_search.node_events import SharedRules
+from poqi_checker.poqi_protocol.plain_search.state_sets import StateSetSearch
 from poqi_checker.poqi_protocol.planner.cross_check import (
     blaming_rules,
     in_rounds,

@@ -3,10 +3,11 @@
 from collections.abc import Callable, Generator, Iterable, Iterator, Sequence
 from contextlib import closing
 from dataclasses import replace
+from functools import partial
 from itertools import takewhile
 from typing import NamedTuple, TypeAlias
 
-from poqi_checker.budget import Budget, Resource
+from poqi_checker.budget import Budget, Resource, Work
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.results.verdicts import InstanceResult
 from poqi_checker.progress import SharedProgress, WorkerProgress, report_progress
@@ -148,11 +149,15 @@ def _search_and_report(
     """Search one chunk in a worker process, and report the progress to its parent."""
     finished_states = 0
 
-    def report(states: int, depth: int, frontier: int) -> None:
+    def report(work: Work, states: int, depth: int, frontier: int) -> None:
         states += finished_states
-        report_progress(WorkerProgress(states, depth, frontier, occupied_kibibytes()))
+        report_progress(WorkerProgress(states, depth, frontier, occupied_kibibytes(), *work.views))
 
-    for result in search(chunk, lambda: replace(budget(), progress=report)):
+    def budget_with_reports() -> Budget:
+        usual = budget()
+        return replace(usual, progress=partial(report, usual.work))
+
+    for result in search(chunk, budget_with_reports):
         yield result
         finished_states += result.states
     report_progress(WorkerProgress(kibibytes=occupied_kibibytes()))

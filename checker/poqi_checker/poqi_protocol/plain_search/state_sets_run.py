@@ -12,7 +12,7 @@ from functools import cache
 from itertools import product
 from typing import NamedTuple
 
-from poqi_checker.poqi_protocol.monolithic.state_sets import (
+from poqi_checker.poqi_protocol.plain_search.state_sets import (
     GlobalState,
     NodeRounds,
     StateSet,

@@ -1,4 +1,4 @@
-"""The ``Config`` that rules get in the induction of :mod:`.abstract_sample`.
+"""The ``Config`` that rules get in the induction of :mod:`.any_sample`.
 
 Its number of samples is opaque, so nothing in it may come from the real number.  The constructor
 therefore runs once on an unknown number, and a rule that reads an attribute which depends on that
@@ -14,18 +14,18 @@ from dataclasses import fields
 from functools import cached_property, partial
 from typing import NoReturn, cast
 
-from poqi_checker.poqi_protocol.monolithic.abstract_core import (
+from poqi_checker.poqi_protocol.abstraction.opaque_core import (
     OpaqueCore,
     has_opaque_part,
     refuse_memory,
 )
-from poqi_checker.poqi_protocol.monolithic.abstract_numbers import (
+from poqi_checker.poqi_protocol.abstraction.opaque_numbers import (
     Ask,
     Position,
     Unknown,
     list_branches,
 )
-from poqi_checker.poqi_protocol.monolithic.abstract_scan import UnsupportedError
+from poqi_checker.poqi_protocol.abstraction.scan import UnsupportedError
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_core.config import Config, ConfigError
 

@@ -36,7 +36,7 @@ from functools import cache
 from itertools import filterfalse, islice
 
 from poqi_checker.budget import check_budget
-from poqi_checker.poqi_protocol.monolithic.node_events import NodeEvents
+from poqi_checker.poqi_protocol.plain_search.node_events import NodeEvents
 from poqi_core.node.state import awaited_sample
 from poqi_core.runs.lock_step_rounds import NodeInRound
 

@@ -1,4 +1,4 @@
-"""The search of :mod:`.state_sets`, on the abstract states of :mod:`.abstract_steps`.
+"""The search of :mod:`..plain_search.state_sets`, on the abstract states of :mod:`.steps`.
 
 Each class here extends one of the exact search, which knows nothing of them.  They add this:
 
@@ -12,16 +12,20 @@ from functools import cache
 from typing import NamedTuple, cast
 
 from poqi_checker.budget import Budget, count_work
-from poqi_checker.poqi_protocol.monolithic.abstract_steps import (
+from poqi_checker.poqi_protocol.abstraction.steps import (
     AbstractSteps,
     Branch,
     Code,
     Transition,
     apply_writes,
 )
-from poqi_checker.poqi_protocol.monolithic.node_events import NodeEvents, SharedRules
-from poqi_checker.poqi_protocol.monolithic.quiet_lies import QuietLies
-from poqi_checker.poqi_protocol.monolithic.state_sets import GlobalState, NodeRounds, StateSetSearch
+from poqi_checker.poqi_protocol.plain_search.node_events import NodeEvents, SharedRules
+from poqi_checker.poqi_protocol.plain_search.quiet_lies import QuietLies
+from poqi_checker.poqi_protocol.plain_search.state_sets import (
+    GlobalState,
+    NodeRounds,
+    StateSetSearch,
+)
 from poqi_core.history import Facet
 from poqi_core.messages.events import Event
 from poqi_core.node.state import NodeState
@@ -67,7 +71,7 @@ class AbstractRules(SharedRules):
         self._numbers: dict[Code, int] = {}
         """The code of a state -> its number; the hash of the state itself is slow."""
         self._told = cache(self._find_told)
-        self._heeded: dict[tuple[int, int, int], list[tuple[int, Event]]] = {}
+        self._lies_of_stage: dict[tuple[int, int, int], list[tuple[int, Event]]] = {}
         """A node, view and sample -> the lies that can count there."""
         self.noted: dict[int, dict[int, int]] = {}
         """A state -> each lie that changes it, with no fork and no result -> the next state."""
@@ -126,12 +130,14 @@ class AbstractRules(SharedRules):
         """Return which of ``lies`` count in ``state``; the ``lies`` are the same in each call."""
         before, code = self.states.values[state], self._codes[state]
         find = self.steps.find_transition
-        if (stage := (before.node, before.view, before.sample)) not in self._heeded:
+        if (stage := (before.node, before.view, before.sample)) not in self._lies_of_stage:
             every = ((lie, self.events.values[lie]) for lie in lies)
-            self._heeded[stage] = [one for one in every if _may_count(find(before, code, *one))]
-        count_work(len(self._heeded[stage]))
+            self._lies_of_stage[stage] = [
+                one for one in every if _may_count(find(before, code, *one))
+            ]
+        count_work(len(self._lies_of_stage[stage]))
         counting, self.noted[state] = [], (noted := {})
-        for lie, event in self._heeded[stage]:
+        for lie, event in self._lies_of_stage[stage]:
             branches = find(before, code, lie, event).branches
             if len(branches) > 1 or branches[0].has_results:
                 counting.append(lie)

@@ -1,21 +1,21 @@
 """What can happen to one node within a lock-step round, and what properties see of it.
 
-Both searches of rounds take a node's events from here: :mod:`.state_sets` and :mod:`.rounds`.
+The search of single states (:mod:`..monolithic.rounds`) takes a node's events from here too.
 States and events are their numbers in :class:`poqi_core.runs.lock_step_rounds.RoundRules`.
 """
 
-from collections.abc import Collection, Hashable, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from copy import copy
 from functools import cache, cached_property, partial
-from typing import Self
+from typing import Protocol, Self, TypeAlias
 
 from poqi_checker.budget import count_work
-from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
-from poqi_checker.poqi_protocol.monolithic.observers import Facts, observed_outputs
-from poqi_checker.poqi_protocol.monolithic.system import HonestMessage, PoqiSystem, PossibleEvent
+from poqi_checker.instance import Instance
+from poqi_checker.poqi_protocol.plain_search.records import REMARKS, Facts, observed_outputs
 from poqi_core.interning import Numbering
 from poqi_core.messages.events import Received, RoundEnded, Sample
 from poqi_core.messages.quoted_signatures import Statement
+from poqi_core.node.step_outputs import Output, Send
 from poqi_core.runs.lock_step_rounds import NodeInRound, RoundRules
 from poqi_core.runs.run import Run
 from poqi_traces.effects import has_effect
@@ -25,6 +25,22 @@ WORK_OF_AN_EVENT = 10
 
 _WORK_OF_ANY_LIE = 1
 """The same if every lie is tried, since a node ignores most of them at once."""
+
+Lies: TypeAlias = Callable[[Instance], Iterable[tuple[Received, tuple[Statement, ...]]]]
+"""Lists what the liars of a case can send, each with the honest statements that it quotes."""
+
+
+class Premise(Protocol):
+    """Which events have no effect, so that a search need not try them."""
+
+    def is_stale(self, state: int, message: int) -> bool:
+        """Return whether ``message`` has no effect in ``state``, nor in any later one."""
+
+    def list_lies_to_try(self, state: int, lies: Collection[int]) -> Collection[int]:
+        """Return those of ``lies`` that may have an effect in ``state``."""
+
+    def note_lie(self, state: int, lie: int, outputs: tuple[Output, ...]) -> None:
+        """Learn the ``outputs`` of one of these lies."""
 
 
 class SharedRules(RoundRules):
@@ -91,18 +107,23 @@ class NodeEvents:
     which liars can quote.  Both are 0 for the published protocol in reliable rounds.
     """
 
-    def __init__(self, system: PoqiSystem, rules: SharedRules) -> None:
-        self.instance = system.instance
-        self.rules = rules
-        self._system = system
-        self._heeds = cache(self._find_heeded)
-        self._skips_idle = self.instance.config.has_broadcast and not system.tries_everything
+    def __init__(
+        self,
+        instance: Instance,
+        rules: SharedRules,
+        lies: Lies,
+        premise: Premise | None = None,
+        hidden: tuple[type[Output], ...] = (*REMARKS, Send),
+    ) -> None:
+        """Without a ``premise``, every event is tried; properties do not see ``hidden`` outputs."""
+        self.instance, self.rules = instance, rules
+        self._list_lies, self._premise, self._hidden = lies, premise, hidden
+        self._is_stale = cache(self._find_stale)
+        self._skips_idle = instance.config.has_broadcast and premise is not None
         """With broadcast, an event that has no effect now has none later in the round either."""
         self._signed: Numbering[Statement] = Numbering()
         self._lies: dict[int, list[int]] = {}
         """Node state -> the messages of faulty nodes that count in it."""
-        self._left: dict[int, list[int]] = {}
-        """Node state -> the lies that may still have an effect in its current view or ballot."""
 
     def possible(self, here: NodeInRound, losses: int = 0, signed: int = 0) -> Iterator[int]:
         """Yield each event that can happen next to the node ``here``, except a crash."""
@@ -140,19 +161,16 @@ class NodeEvents:
         effect, states = self.rules.effect(state, event), self.rules.states.values
         return has_effect(states[state], states[effect.state], effect.outputs)
 
-    def _find_heeded(self, state: int, event: int) -> bool:
-        node, value = self.rules.states.values[state], self.rules.events.values[event]
-        if not isinstance(value, Received):
+    def _find_stale(self, state: int, event: int) -> bool:
+        if not isinstance(self.rules.events.values[event], Received):
+            return False
+        if not self.rules.is_within_limits(state):
             return True
-        message = HonestMessage(value.sender, (node.node,), value.message)
-        return self._system.heeds(node.node, node, message)
+        return self._premise is not None and self._premise.is_stale(state, event)
 
     def without_stale(self, here: NodeInRound) -> NodeInRound:
-        """Return the node without the due messages whose view is over.
-
-        :mod:`.premises` tests that they have no effect.  A system that tries everything keeps them.
-        """
-        stale = [event for event in here.due if not self._heeds(here.state, event)]
+        """Return the node without its messages if it has left the bounds, or that are stale."""
+        stale = [event for event in here.due if self._is_stale(here.state, event)]
         return here._replace(due=here.due.difference(stale)) if stale else here
 
     def can_crash(self, here: NodeInRound) -> bool:
@@ -164,7 +182,7 @@ class NodeEvents:
         if self.rules.can_crash(state):
             return None
         effect = self.rules.effect(state, event)
-        facts = observed_outputs(effect.outputs, self._system.hidden_types)
+        facts = observed_outputs(effect.outputs, self._hidden)
         after = self.rules.states.values[effect.state]
         return Facts(facts, after, effect.state == state) if facts else None
 
@@ -173,7 +191,7 @@ class NodeEvents:
         """Event number of each possible lie -> bit mask of the honest statements that it quotes."""
         return {
             self.rules.events.number(received): self._signed.mask(quotes)
-            for received, quotes in byzantine_messages(self.instance)
+            for received, quotes in self._list_lies(self.instance)
         }
 
     def lies(self, state: int, signed: int) -> Iterator[int]:
@@ -183,10 +201,10 @@ class NodeEvents:
         return (lie for lie in self._lies[state] if not self.byzantine[lie] & ~signed)
 
     def _try_lies(self, state: int) -> None:
-        rules, skips = self.rules, not self._system.tries_everything
-        lies = self._lies_to_try(state) if skips else self.byzantine
+        rules, premise = self.rules, self._premise
+        lies = premise.list_lies_to_try(state, self.byzantine) if premise else self.byzantine
         before, events = rules.states.values[state], rules.events.values
-        counting, left = [], []
+        counting = []
         # A node ignores most lies, which would fill the cache of ``rules.effect``.  So a lie goes
         # through that cache at once only if it has counted in the state before this one.
         likely = set(self._lies.get(rules.came_from.get(state, state), ()))
@@ -199,26 +217,7 @@ class NodeEvents:
             if has_effect(before, after, outputs):
                 rules.effect(state, lie)  # The numbers of states follow the order of the lies.
                 counting.append(lie)
-            if skips and not self._system.ignores_until_next_stage(outputs[0]):
-                left.append(lie)
-        count_work((WORK_OF_AN_EVENT if skips else _WORK_OF_ANY_LIE) * len(lies))
-        self._lies[state], self._left[state] = counting, left
-
-    def _lies_to_try(self, state: int) -> Collection[int]:
-        """Return the lies, except those about other views, and those ignored for this view.
-
-        :mod:`.premises` tests that such lies have no effect.
-        """
-        system, states = self._system, self.rules.states.values
-        before, slots = self.rules.came_from.get(state), system.slots(0, states[state])
-        # Slots can open within a stage, as those of the votes for a proposal that has arrived.
-        if before in self._left and system.slots(0, states[before]) == slots:
-            if system.stage(0, states[before]) == system.stage(0, states[state]):
-                return self._left[before]
-        return [lie for lie, slot in self._slots.items() if slots is None or slot in slots]
-
-    @cached_property
-    def _slots(self) -> Mapping[int, Hashable]:
-        """Event number of each possible lie -> the view or ballot in which it has an effect."""
-        events = self.rules.events.values
-        return {lie: self._system.slot(PossibleEvent(events[lie], None)) for lie in self.byzantine}
+            if premise:
+                premise.note_lie(state, lie, outputs)
+        count_work((WORK_OF_AN_EVENT if premise else _WORK_OF_ANY_LIE) * len(lies))
+        self._lies[state] = counting

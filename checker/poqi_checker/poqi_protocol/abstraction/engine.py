@@ -1,4 +1,4 @@
-"""Judge the properties on the records that :mod:`.abstract_search` reaches.
+"""Judge the properties on the records that :mod:`.search` reaches.
 
 A property holds if no abstract run violates it.  A violation counts only if its events replay on
 the real ``step``, and violate the property there.  Otherwise the property stays undetermined.
@@ -11,10 +11,10 @@ from dataclasses import replace
 
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.monolithic.abstract_advice import with_advice
-from poqi_checker.poqi_protocol.monolithic.abstract_sample import AnySampleSearch, AnySampleSteps
-from poqi_checker.poqi_protocol.monolithic.abstract_scan import UnsupportedError
-from poqi_checker.poqi_protocol.monolithic.abstract_search import (
+from poqi_checker.poqi_protocol.abstraction.advice import with_advice
+from poqi_checker.poqi_protocol.abstraction.any_sample import AnySampleSearch, AnySampleSteps
+from poqi_checker.poqi_protocol.abstraction.scan import UnsupportedError
+from poqi_checker.poqi_protocol.abstraction.search import (
     AbstractEvents,
     AbstractRounds,
     AbstractRules,
@@ -22,17 +22,19 @@ from poqi_checker.poqi_protocol.monolithic.abstract_search import (
     CasesDifferError,
     OutdatedError,
 )
-from poqi_checker.poqi_protocol.monolithic.abstract_steps import AbstractSteps
+from poqi_checker.poqi_protocol.abstraction.steps import AbstractSteps
+from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
 from poqi_checker.poqi_protocol.monolithic.observers import RecordObserver
 from poqi_checker.poqi_protocol.monolithic.premises import may_skip_ignored
-from poqi_checker.poqi_protocol.monolithic.state_sets import GlobalState
+from poqi_checker.poqi_protocol.monolithic.skipped_events import premise_of
 from poqi_checker.poqi_protocol.monolithic.state_sets_engine import (
     StateSetEngine,
     judge_unviolated,
     list_violations,
 )
-from poqi_checker.poqi_protocol.monolithic.state_sets_run import rebuild_deliveries
 from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem
+from poqi_checker.poqi_protocol.plain_search.state_sets import GlobalState
+from poqi_checker.poqi_protocol.plain_search.state_sets_run import rebuild_deliveries
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import Finding, RulesMet, SearchResult, Status
 from poqi_core.history import Facet
@@ -61,7 +63,8 @@ def list_attempts(
     tries_everything = is_any or not may_skip_ignored(config)
     system = PoqiSystem(cases[0], tries_everything=tries_everything)
     while True:
-        yield search(AbstractRounds(AbstractEvents(system, rules), facets), runs)
+        events = AbstractEvents(cases[0], rules, byzantine_messages, premise_of(system, rules))
+        yield search(AbstractRounds(events, facets), runs)
 
 
 class AbstractEngine(StateSetEngine):

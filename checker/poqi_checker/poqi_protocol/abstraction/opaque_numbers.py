@@ -1,6 +1,6 @@
-"""Opaque numbers: those whose value a rule cannot learn, for :mod:`.abstract_sample`.
+"""Opaque numbers: those whose value a rule cannot learn, for :mod:`.any_sample`.
 
-They are no ``int``, so each use comes through a method here; :mod:`.abstract_scan` covers the rest.
+They are no ``int``, so each use comes through a method here; :mod:`.scan` covers the rest.
 A comparison that could go either way is a *question*, and :func:`list_branches` runs the rule once
 for each answer.  Any other use that could differ from sample to sample is refused.
 """
@@ -12,7 +12,7 @@ from fractions import Fraction
 from typing import NoReturn, TypeAlias, TypeVar, cast
 
 from poqi_checker.budget import check_budget
-from poqi_checker.poqi_protocol.monolithic.abstract_scan import UnsupportedError, refuse_other_uses
+from poqi_checker.poqi_protocol.abstraction.scan import UnsupportedError, refuse_other_uses
 from poqi_checker.poqi_protocol.results.verdicts import Status
 
 Ask: TypeAlias = Callable[[], bool]

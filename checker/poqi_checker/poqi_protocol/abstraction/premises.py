@@ -1,4 +1,4 @@
-"""Run the tests of premises on opaque numbers, for the induction of :mod:`.abstract_sample`.
+"""Run the tests of premises on opaque numbers, for the induction of :mod:`.any_sample`.
 
 No search gives a node scores, renamed labels or the lies that its list omits, and the usual tests
 of these reach only early samples.  Here the same tests call a ``step`` that cannot learn the
@@ -13,14 +13,14 @@ from functools import cached_property
 from operator import itemgetter
 
 from poqi_checker.instance import Instance
+from poqi_checker.poqi_protocol.abstraction.advice import with_advice
+from poqi_checker.poqi_protocol.abstraction.any_sample import HAS_LEFT, AnySampleSteps
+from poqi_checker.poqi_protocol.abstraction.scan import UnsupportedError
+from poqi_checker.poqi_protocol.abstraction.steps import Result, Written, apply_writes
 from poqi_checker.poqi_protocol.assumptions.omitted_lies import find_omitted_lie
 from poqi_checker.poqi_protocol.assumptions.scores import find_use_of_scores
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
 from poqi_checker.poqi_protocol.assumptions.tested_step import ConfigWithStep
-from poqi_checker.poqi_protocol.monolithic.abstract_advice import with_advice
-from poqi_checker.poqi_protocol.monolithic.abstract_sample import HAS_LEFT, AnySampleSteps
-from poqi_checker.poqi_protocol.monolithic.abstract_scan import UnsupportedError
-from poqi_checker.poqi_protocol.monolithic.abstract_steps import Result, Written, apply_writes
 from poqi_core.config import Config
 from poqi_core.messages.events import Event
 from poqi_core.node.state import NodeState

@@ -1,8 +1,8 @@
-"""What to write instead, if the induction of :mod:`.abstract_sample` cannot follow the rules."""
+"""What to write instead, if the induction of :mod:`.any_sample` cannot follow the rules."""
 
 from collections.abc import Iterable
 
-from poqi_checker.poqi_protocol.monolithic.abstract_scan import UnsupportedError
+from poqi_checker.poqi_protocol.abstraction.scan import UnsupportedError
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_common.arguments import spell_argument
 from poqi_common.edited_lines import name_file

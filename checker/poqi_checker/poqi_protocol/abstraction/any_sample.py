@@ -2,7 +2,7 @@
 
 This is the abstract search of one sample, but the rules cannot learn which sample it is.  Its
 number, that of all samples, the views (but for their primaries) and the rewards are opaque
-(:mod:`.abstract_numbers`).  So the search covers each sample that nodes begin as they do the first.
+(:mod:`.opaque_numbers`).  So the search covers each sample that nodes begin as they do the first.
 
 **Claim.**  They begin every sample so, if these premises hold:
 
@@ -20,8 +20,8 @@ number, that of all samples, the views (but for their primaries) and the rewards
 A property of :data:`.OF_ANY_SAMPLE` then holds in a run if it holds for each sample by itself.
 
 All six premises are checked, on opaque numbers; if one fails, nothing holds.  What the search
-trusts beyond them, :mod:`.abstract_premises` tests on opaque numbers too.  That ``step`` is pure
-is trusted, though :mod:`.abstract_core` and :mod:`.abstract_config` notice the usual memos.  Real
+trusts beyond them, :mod:`.premises` tests on opaque numbers too.  That ``step`` is pure
+is trusted, though :mod:`.opaque_core` and :mod:`.opaque_config` notice the usual memos.  Real
 runs then test each ``holds`` (:mod:`..planner.several_samples`).
 """
 
@@ -34,13 +34,10 @@ from typing import NamedTuple, NoReturn, TypeVar, cast
 
 from poqi_checker.budget import Budget
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.assumptions.added_messages import contents, message_of
-from poqi_checker.poqi_protocol.assumptions.authors import impostures
-from poqi_checker.poqi_protocol.assumptions.open_fields import list_variants
-from poqi_checker.poqi_protocol.monolithic.abstract_advice import name_lines
-from poqi_checker.poqi_protocol.monolithic.abstract_config import OpaqueConfigs
-from poqi_checker.poqi_protocol.monolithic.abstract_core import OpaqueCore, list_contents
-from poqi_checker.poqi_protocol.monolithic.abstract_numbers import (
+from poqi_checker.poqi_protocol.abstraction.advice import name_lines
+from poqi_checker.poqi_protocol.abstraction.opaque_config import OpaqueConfigs
+from poqi_checker.poqi_protocol.abstraction.opaque_core import OpaqueCore, list_contents
+from poqi_checker.poqi_protocol.abstraction.opaque_numbers import (
     NUMBERS,
     OPAQUE,
     Ask,
@@ -51,9 +48,9 @@ from poqi_checker.poqi_protocol.monolithic.abstract_numbers import (
     offset_of,
     refuse,
 )
-from poqi_checker.poqi_protocol.monolithic.abstract_scan import UnsupportedError
-from poqi_checker.poqi_protocol.monolithic.abstract_search import AbstractRounds, AbstractSearch
-from poqi_checker.poqi_protocol.monolithic.abstract_steps import (
+from poqi_checker.poqi_protocol.abstraction.scan import UnsupportedError
+from poqi_checker.poqi_protocol.abstraction.search import AbstractRounds, AbstractSearch
+from poqi_checker.poqi_protocol.abstraction.steps import (
     AbstractSteps,
     Flat,
     Pool,
@@ -62,7 +59,10 @@ from poqi_checker.poqi_protocol.monolithic.abstract_steps import (
     Written,
     running_rules,
 )
-from poqi_checker.poqi_protocol.monolithic.state_sets import GlobalState, Mail, StateSet
+from poqi_checker.poqi_protocol.assumptions.added_messages import contents, message_of
+from poqi_checker.poqi_protocol.assumptions.authors import impostures
+from poqi_checker.poqi_protocol.assumptions.open_fields import list_variants
+from poqi_checker.poqi_protocol.plain_search.state_sets import GlobalState, Mail, StateSet
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_common.core_edits import edited_rules
 from poqi_core.config import Config

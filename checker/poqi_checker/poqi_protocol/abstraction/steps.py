@@ -9,7 +9,7 @@ the runs differ in more than abstracted fields, the step has several *branches*.
 **Transitions.**  ``step`` runs on a stand-in for the state, which notes each field that is read or
 written.  As ``step`` is pure, it does the same in every state that agrees on the fields that were
 read.  So its result is kept as a *transition*, and serves all these states.  That part is exact, as
-:mod:`.abstract_scan` refuses a rule that could tell the stand-in from a state.
+:mod:`.scan` refuses a rule that could tell the stand-in from a state.
 
 When a pool grows, its readers run again.  If that changes a transition, the search begins anew.
 
@@ -24,9 +24,9 @@ Two things could break this, and both raise :class:`UnsupportedError`:
 So a ``holds`` is sound whichever fields are abstracted.  An abstract run need not be a real one.
 
 **What is trusted.**  ``step`` is pure.  With abstracted rewards, honest messages quote the reward 0
-as lies do, until the rules read a quote.  The premises of :mod:`.state_sets` must hold for every
-choice from the pools; they are tested on real states only.  The scan knows the usual ways to spell
-what it looks for.
+as lies do, until the rules read a quote.  The premises of :mod:`..plain_search.state_sets` must
+hold for every choice from the pools; they are tested on real states only.  The scan knows the usual
+ways to spell what it looks for.
 """
 
 from collections import defaultdict
@@ -36,7 +36,7 @@ from dataclasses import dataclass, replace
 from operator import itemgetter
 from typing import NamedTuple, NoReturn, TypeAlias, TypeVar, cast
 
-from poqi_checker.poqi_protocol.monolithic.abstract_scan import (
+from poqi_checker.poqi_protocol.abstraction.scan import (
     RuleWatch,
     UnsupportedError,
     refuse_other_uses,

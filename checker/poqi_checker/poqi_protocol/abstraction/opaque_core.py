@@ -1,4 +1,4 @@
-"""A private copy of the rules, which can take the opaque numbers of :mod:`.abstract_numbers`.
+"""A private copy of the rules, which can take the opaque numbers of :mod:`.opaque_numbers`.
 
 ``Fraction(a, b)`` needs the value of ``a``, and an ``lru_cache`` a hash of each argument.  So the
 induction calls copies of the rules: the same code, whose global names lead to substitutes for these
@@ -25,8 +25,8 @@ from operator import is_
 from types import CellType, FunctionType, ModuleType, NoneType
 from typing import NoReturn, ParamSpec, TypeVar, cast
 
-from poqi_checker.poqi_protocol.monolithic.abstract_numbers import OPAQUE, OpaqueFraction
-from poqi_checker.poqi_protocol.monolithic.abstract_scan import UnsupportedError, has_own_rules
+from poqi_checker.poqi_protocol.abstraction.opaque_numbers import OPAQUE, OpaqueFraction
+from poqi_checker.poqi_protocol.abstraction.scan import UnsupportedError, has_own_rules
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_common import source
 from poqi_core.config import Config

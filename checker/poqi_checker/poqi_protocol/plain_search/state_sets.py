@@ -38,29 +38,16 @@ run ends there if liars stay silent.  It is *stuck*, unless it is *cut*: an hone
 bounds.  No run is *endless* if a node sends only when its state changes, and cannot return to an
 earlier state.
 
-**What is trusted.**  With edited rules, every listed lie and every due message is tried in every
-state, and counts if it changes the state, or makes the node send or record something.  What remains
-is this; ``docs/design/reductions.md`` has the tests.
-
-- ``step`` is a pure function.
-- Labels can be renamed, so the cases stand for all predictions.
-- ``byzantine_messages`` lists every lie that matters.
-- Bare labels stand for scores.
-- The rewards that lies quote stand for all others.
-- Runs stay within the bounds.
-
-The search keeps one of several equal messages; :mod:`.equal_messages` tries whether that matters.
-
-Only for the shipped rules, the search also relies on these premises, which :mod:`.premises` tests:
-
-- A lie that a node has ignored, as a duplicate for example, stays ignored within that view.
-- A lie about another view than the node's has no effect.
-- A message has no effect once its view is over, or once the node has finished.
+**What is trusted.**  Every lie that the caller lists, and every due message, is tried in every
+state.  It counts if it changes the state, or makes the node send or record something.  Only for the
+shipped rules does the caller pass a premise by which some are skipped.  What remains is in
+``docs/design/givens.md``: above all, that ``step`` is pure, and that the list has every lie that
+matters.  The search keeps one of several equal messages; :mod:`.equal_messages` tries whether that
+matters.
 
 Begin to read at :meth:`StateSetSearch.explore`, the loop over the four steps.
 
 A node stops at the bounds on samples and views, and the search ends when no global state is new.
-:mod:`.state_sets_engine` judges the records, and :mod:`.state_sets_run` rebuilds a violating run.
 """
 
 from collections import defaultdict
@@ -71,9 +58,9 @@ from math import inf
 from typing import NamedTuple, TypeAlias, TypeVar, cast
 
 from poqi_checker.budget import Budget, ExhaustedError, check_budget
-from poqi_checker.poqi_protocol.monolithic.node_events import NodeEvents
-from poqi_checker.poqi_protocol.monolithic.observers import Recorder
-from poqi_checker.poqi_protocol.monolithic.quiet_lies import QuietLies
+from poqi_checker.poqi_protocol.plain_search.node_events import NodeEvents
+from poqi_checker.poqi_protocol.plain_search.quiet_lies import QuietLies
+from poqi_checker.poqi_protocol.plain_search.records import Recorder
 from poqi_core.history import Facet, Record
 from poqi_core.interning import Numbering
 from poqi_core.messages.events import Crash, Received
@@ -280,6 +267,7 @@ class StateSetSearch:
         self.states = self.transitions = 0
         self.stuck: dict[tuple[int, ...], GlobalState] = {}
         self.is_cut = False
+        self._latest_view = run.start_view
         self._rules = nodes.events.rules.with_predictions_of(run)
         self._locals = nodes.locals
         # The same sets and mail recur in many global states, so these methods keep their results.
@@ -308,6 +296,7 @@ class StateSetSearch:
             wave = self._begin_rounds(played.add_new(waiting.pop(min(waiting))))
             yielded.difference_update(islice(self.stuck, known, None))
             self.states += len(wave)
+            self._report_views(wave, budget)
             if not budget.spend(len(wave), depth=0):
                 raise ExhaustedError
             for begun in wave:
@@ -324,6 +313,16 @@ class StateSetSearch:
                         self.came_from[after] = begun
                         self.is_cut |= any(len(self._uncut(one)) < len(one) for one in after)
                         waiting[sum(map(self._lowest_view, after))].append(after)
+
+    def _report_views(self, wave: Iterable[GlobalState], budget: Budget) -> None:
+        """Tell the progress line how many of the views some node has surely begun."""
+        case = self.nodes.events.instance
+        views = (self._lowest_view(members) for state in wave for members in state)
+        self._latest_view = min(case.last_view, max([self._latest_view, *views]))
+        budget.work.views = (
+            self._latest_view - case.start_view + 1,
+            case.last_view - case.start_view + 1,
+        )
 
     def list_first_states(self) -> list[GlobalState]:
         """Return the global states with which runs begin."""
