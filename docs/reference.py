@@ -7,7 +7,7 @@ import ast
 import inspect
 import re
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from functools import cache, partial
 from importlib import import_module
 from itertools import pairwise
@@ -303,7 +303,7 @@ def givens() -> str:
     return "\n".join([title, "", _NOTE, text, *(f"| {' | '.join(row)} |" for row in cells), ""])
 
 
-PAGES = {
+PAGES: dict[str, Callable[[], str]] = {
     "docs/design/givens.md": givens,
     "docs/reference/commands.md": partial(commands, of_cluster=False),
     "docs/reference/python.md": partial(python, of_extensions=False),

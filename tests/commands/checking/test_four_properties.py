@@ -220,8 +220,8 @@ def test_side_by_side_a_violation_has_its_sentence_and_its_command(side_by_side)
         ("agreement", "-n 7", "which violations end if messages carry a sample number."),
         ("agreement", "-n 8", "; --verbose lists them."),
         ("participation", "", "; --verbose lists them."),
-        ("agreement", "--verbose", "forged senders are ignored"),
-        ("participation", "--verbose", "forged senders are ignored"),
+        ("agreement", "--verbose", "whatever its rewards and labels"),
+        ("participation", "--verbose", "whatever its rewards and labels"),
     ],
 )
 def test_side_by_side_named_samples_are_offered_for_the_papers_violations_among_few_nodes(
