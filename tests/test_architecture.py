@@ -54,7 +54,7 @@ ORDER = {
     "poqi_core": "messages node protocols runs",
     "poqi_common": "",
     "poqi_traces": "itf shrinking counterfactuals text drawings custom tla",
-    "poqi_checker": "engine symbolic composable question poqi_protocol answer",
+    "poqi_checker": "safeguards engine symbolic composable question poqi_protocol answer",
     "poqi_checker.poqi_protocol": "plain_search results assumptions adversary monolithic "
     "abstraction compositional conformance proofs evidence planner analyses",
     "poqi_custom": "processes network steps properties runs search fuzzing proof effort "

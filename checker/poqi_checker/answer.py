@@ -19,6 +19,7 @@ from poqi_checker.poqi_protocol.results.declared_parts import UndeclaredPartErro
 from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
 from poqi_checker.progress import Progress
 from poqi_checker.question import Question
+from poqi_checker.safeguards import Safeguards
 from poqi_common.rule_errors import blame_edit
 
 
@@ -41,6 +42,7 @@ def answer(
     started = time.monotonic()
     notice_edits()
     require_usable_messages(question.config)
+    question = replace(question, decided=Safeguards.of(question.config))
     while True:
         partial = PartialAnswer(question, limits or Limits(), report, started)
         try:

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from typing import Protocol
 
 from poqi_checker.reasons import CausedByRules
+from poqi_checker.safeguards import Safeguards
 from poqi_common.arguments import spell_argument
 from poqi_core.config import Config
 from poqi_core.history import Facet
@@ -48,6 +49,9 @@ class Setting(Protocol):
 
     @property
     def has_faulty_nodes(self) -> bool: ...  # noqa: D102
+
+    @property
+    def safeguards(self) -> Safeguards: ...  # noqa: D102
 
 
 def obstacle_in_readings(question: Setting) -> str | None:

@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TypeAlias
 
-from poqi_common.core_edits import edited_rules
+from poqi_checker.safeguards import Safeguards
 from poqi_core.config import Config
 from poqi_core.messages.message_types import Evidence
 from poqi_core.messages.prediction import ABSTAINS, Label
@@ -154,6 +154,7 @@ class Instance:
             pieces.
         read_fields: the fields of messages that the rules have read, such as ``Commit.label``, and
             that liars therefore vary.
+        decided: the :attr:`safeguards` of the running check; None outside of one.
     """
 
     config: Config
@@ -168,6 +169,12 @@ class Instance:
     partition: Partition | None = None
     chosen_evidence: tuple[Evidence, ...] | None = None
     read_fields: frozenset[str] = field(default=frozenset(), repr=False)
+    decided: Safeguards | None = field(default=None, repr=False, compare=False)
+
+    @property
+    def safeguards(self) -> Safeguards:
+        """What a check does because the rules are edited."""
+        return self.decided or Safeguards.of(self.config)
 
     @cached_property
     def honest(self) -> tuple[int, ...]:
@@ -221,7 +228,7 @@ class Instance:
         """
         config = self.config
         is_default = not config.uses_evidence and self.views == config.conflict_after
-        return is_default and bool(edited_rules(config.readings.agree_on))
+        return is_default and self.safeguards.watches_steps
 
     @cached_property
     def predicted_by_honest(self) -> tuple[dict[int, Label], ...]:

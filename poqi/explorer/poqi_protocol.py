@@ -11,7 +11,6 @@ import poqi_traces
 from poqi.explorer.pages import Beginning, Pages, Picture, Result
 from poqi_checker.instance import Instance, QuestionError
 from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
-from poqi_checker.poqi_protocol.assumptions.timers import are_timers_edited
 from poqi_checker.poqi_protocol.monolithic.system import HonestMessage, PoqiSystem
 from poqi_checker.question import Question
 from poqi_core.messages.events import Received, RoundEnded
@@ -241,7 +240,7 @@ class Scenario(PoqiBeginning):
         """The honest nodes as a transition system, which lists the messages they can receive."""
         config = self.instance.config
         # With the shipped timers, the list of steps also has those that a node would ignore.
-        asks = are_timers_edited(config) and not config.has_broadcast
+        asks = self.instance.safeguards.has_other_timers and not config.has_broadcast
         return PoqiSystem(self.instance, asks_for_timers=asks)
 
     def pages(self) -> Pages:

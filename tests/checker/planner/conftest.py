@@ -44,5 +44,5 @@ def rules(monkeypatch) -> SimpleNamespace:
     """Let the tests of the rules say ``obstacle`` of searching one view at a time."""
     script = SimpleNamespace(obstacle=None)
     for module in all_cases, conditions, notes:
-        monkeypatch.setattr(module, "obstacle_in_rules", lambda config: script.obstacle)
+        monkeypatch.setattr(module, "obstacle_in_rules", lambda *_: script.obstacle)
     return script

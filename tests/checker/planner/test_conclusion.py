@@ -17,6 +17,7 @@ from poqi_core.history import Record
 from poqi_core.readings import HARDENED
 from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
 from tests.checker.helpers.partial_answers import STEP, asked, begun, found, holding, verdicts
+from tests.checker.helpers.safeguards import with_safeguards
 
 HOLDS = holding("agreement")
 VIOLATED = PropertyResult("agreement", Verdict.VIOLATED)
@@ -107,7 +108,7 @@ def test_safety_is_vacuous_if_no_node_finishes_without_faults(record, reason, mo
     [(10, True, "holds"), (11, False, "holds"), (11, True, "undetermined")],
 )
 def test_edited_rules_hold_by_premises_only_up_to_ten_nodes(nodes, is_edited, verdict, monkeypatch):
-    monkeypatch.setattr(conclusion, "is_edited", lambda config: is_edited)
+    with_safeguards(monkeypatch, proves_again=is_edited)
     answer = begun(asked("agreement,integrity", nodes=nodes))
     answer.take([replace(HOLDS, method=CheckMethod.COMPOSED)])
     answer.take([holding("integrity", method=CheckMethod.FULL)])

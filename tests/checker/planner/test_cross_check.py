@@ -20,6 +20,7 @@ from poqi_core.protocols import published
 from tests.checker.helpers.check_command import report
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked, begun, holding
+from tests.checker.helpers.safeguards import with_safeguards
 from tests.checker.helpers.unsafe_edits import decide_on_three_labels, harmless
 from tests.soaking import scaled
 
@@ -50,7 +51,7 @@ def forbid_searches(monkeypatch, error: type[BaseException] = AssertionError) ->
 @pytest.mark.slow
 def test_the_shipped_rules_pass_the_cross_check(monkeypatch) -> None:
     """Commands leave it out, so it runs here before an edit counts as shipped."""
-    monkeypatch.setattr(cross_check, "is_edited", lambda _: True)
+    with_safeguards(monkeypatch, tests_holds=True)
     answer, notes = checked(asked("agreement,decided-validity", case=scaled(ci="?AAB", soak=None)))
     assert answer
     assert answer.results[0].cross_check.searched[0].finished > 0

@@ -6,12 +6,13 @@ import pytest
 
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine
-from poqi_checker.poqi_protocol.planner import parallel, turns
+from poqi_checker.poqi_protocol.planner import parallel
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.first_runs import by_first_runs, by_further_runs
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, SearchResult, Status
 from tests.checker.helpers.partial_answers import asked, begun, still_open, verdicts
+from tests.checker.helpers.safeguards import with_safeguards
 
 QUESTION = asked(network="rounds")
 FIRST, MOST = Effort(QUESTION).first_runs, Effort(QUESTION).most_runs
@@ -38,7 +39,7 @@ def search(monkeypatch, tmp_path, rules) -> SimpleNamespace:
     notice_edits()  # An earlier test may have left the name of its edited rules.
     rules.obstacle = "views leak"
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
-    monkeypatch.setattr(turns, "is_edited", lambda _: True)
+    with_safeguards(monkeypatch, attacks_first=True)
     monkeypatch.setattr(StateSetEngine, "answer", answer)
     monkeypatch.setattr(parallel, "confirm", lambda *_: None)
     return script
@@ -111,6 +112,6 @@ def test_ctrl_c_in_a_turn_of_the_runs_ends_both(search, runs) -> None:
 
 
 def test_shipped_rules_play_all_runs_first(search, runs, monkeypatch) -> None:
-    monkeypatch.setattr(turns, "is_edited", lambda _: False)
+    with_safeguards(monkeypatch, attacks_first=False)
     assert still_open(answered()) == "agreement"
     assert (runs.played["agreement"], search.done) == (MOST, 0)

@@ -16,6 +16,7 @@ from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_core.properties import property_named
 from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS
 from tests.checker.helpers.partial_answers import asked
+from tests.checker.helpers.safeguards import with_safeguards
 
 NO_LOCK = replace(HARDENED, lock="none")
 OWN = property_named("integrity")._replace(violation=lambda records, predicted: None)
@@ -55,7 +56,7 @@ def test_what_a_run_could_violate_is_not_answered_first(question) -> None:
 
 
 def test_edited_rules_are_examined(monkeypatch) -> None:
-    monkeypatch.setattr(vacuous, "is_edited", lambda config: True)
+    with_safeguards(monkeypatch, proves_again=True)
     question = VACUOUS["validity"]
     assert not vacuous.is_vacuous(question, question.properties[0])
 

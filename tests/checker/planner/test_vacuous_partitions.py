@@ -22,6 +22,7 @@ from poqi_core.runs.faults_and_networks import (
     parse_partition,
 )
 from tests.checker.helpers.partial_answers import asked, begun, holding
+from tests.checker.helpers.safeguards import with_safeguards
 from tests.soaking import scaled, seed_range
 
 
@@ -84,7 +85,7 @@ def test_the_reason_is_the_partition_and_not_the_one_sample(name) -> None:
     ],
 )
 def test_edited_rules_get_their_proof_and_a_caveat(groups, method, is_noted, monkeypatch) -> None:
-    monkeypatch.setattr(vacuous, "is_edited", lambda config: True)
+    with_safeguards(monkeypatch, proves_again=True)
     question = split(groups)
     assert not vacuous.is_vacuous(question, question.properties[0])
     partial = begun(question)

@@ -7,8 +7,9 @@ import pytest
 
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
-from poqi_checker.poqi_protocol.planner import effort, proof, termination
+from poqi_checker.poqi_protocol.planner import proof, termination
 from poqi_checker.poqi_protocol.results.deciding_bounds import deciding_bounds
+from poqi_checker.safeguards import Safeguards
 from poqi_core.readings import HARDENED, SYNCHRONOUS
 from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS, SILENCE
 from tests.checker.helpers.partial_answers import STEP, asked, begun, holding, still_open, verdicts
@@ -37,8 +38,8 @@ def code(monkeypatch) -> SimpleNamespace:
         monkeypatch.setattr(module, "proved_config", proved_config)
         monkeypatch.setattr(module, "holding_by_counts", by_counts)
     monkeypatch.setattr(termination, "missed_duty", lambda *_: code.duty)
-    monkeypatch.setattr(proof, "is_edited", lambda _: code.is_edited)
-    monkeypatch.setattr(effort, "edited_rules", lambda: code.is_edited)
+    edited = Safeguards(proves_again=True, attacks_first=True)
+    monkeypatch.setattr(Safeguards, "of", lambda _: edited if code.is_edited else Safeguards())
     monkeypatch.setattr(proof, "sweep", lambda _, left, method: code.swept.extend(left.properties))
     return code
 

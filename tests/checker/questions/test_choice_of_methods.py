@@ -12,7 +12,7 @@ import pytest
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.evidence import broadcast_search, counts, engine
+from poqi_checker.poqi_protocol.evidence import counts, engine
 from poqi_checker.poqi_protocol.monolithic import engine as monolithic
 from poqi_checker.poqi_protocol.planner import (
     all_cases,
@@ -36,6 +36,7 @@ from poqi_core.node.state import initial
 from poqi_core.properties import Violation
 from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS
 from poqi_core.runs.faults_and_networks import CRASH, NONE, PARTIALLY_SYNCHRONOUS, SILENCE
+from tests.checker.helpers.safeguards import with_safeguards
 from tests.soaking import seed_range
 
 LIMITS = Limits(states=5, shortest_work=0, shrinks=False)
@@ -286,7 +287,7 @@ def test_without_lies_a_search_follows_a_refuted_proof(monkeypatch) -> None:
 @pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(("is_edited", "proved_at"), [(False, 4), (True, 4), (True, 5)])
 def test_edited_rules_hold_only_at_a_size_that_is_proved(is_edited, proved_at, monkeypatch) -> None:
-    monkeypatch.setattr(proof, "is_edited", lambda _: is_edited)
+    with_safeguards(monkeypatch, proves_again=is_edited)
     monkeypatch.setattr(proof, "proved_config", lambda config: replace(config, nodes=proved_at))
     found = answer(asked("agreement", nodes=5), LIMITS)
     if is_edited and proved_at < 5:
@@ -310,7 +311,7 @@ def test_edited_rules_hold_only_at_a_size_that_is_proved(is_edited, proved_at, m
 def test_only_a_small_edited_broadcast_is_searched(
     is_edited, nodes, passes, method, monkeypatch
 ) -> None:
-    monkeypatch.setattr(broadcast_search, "is_edited", lambda _: is_edited)
+    with_safeguards(monkeypatch, proves_again=is_edited)
     monkeypatch.setattr(proof, "broadcast_holds", lambda *_: passes)
     question = asked("agreement", readings=SYNCHRONOUS, nodes=nodes, network="rounds")
     assert answer(question, LIMITS).results[0].method is method

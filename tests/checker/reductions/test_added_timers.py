@@ -8,7 +8,6 @@ import pytest
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
-from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rules
 from poqi_checker.poqi_protocol.conformance.summaries import assumed_of
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_checker.verdict import Verdict
@@ -28,6 +27,7 @@ from poqi_runner.simulation.network import NodeCopy, SendingOrder
 from poqi_runner.simulation.plain import PlainExchange
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked
+from tests.checker.helpers.safeguards import obstacle_to_views
 from tests.checker.helpers.single_searches import (
     MAJORITY,
     SEARCHES,
@@ -191,7 +191,7 @@ def test_random_runs_let_an_added_timer_expire(network, monkeypatch) -> None:
 
 def test_the_search_by_views_steps_aside_and_names_the_timer(monkeypatch) -> None:
     add_timer(monkeypatch)
-    assert f"the timer {GRACE}" in obstacle_in_rules(Config(4, 1, samples=1))
+    assert f"the timer {GRACE}" in obstacle_to_views(Config(4, 1, samples=1))
 
 
 def test_a_check_shrinks_and_tells_a_run_with_an_added_timer(monkeypatch) -> None:

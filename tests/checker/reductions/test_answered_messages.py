@@ -18,10 +18,9 @@ from poqi_checker.poqi_protocol.assumptions.answers import notes_what_it_answers
 from poqi_checker.poqi_protocol.assumptions.authors import ignores_impostors
 from poqi_checker.poqi_protocol.assumptions.other_views import heeds_other_views
 from poqi_checker.poqi_protocol.assumptions.timers import find_omitted_timer
-from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rules
 from poqi_checker.poqi_protocol.compositional.independence import views_are_independent
 from poqi_checker.poqi_protocol.compositional.premises import meets_premises
-from poqi_checker.poqi_protocol.monolithic import premises, rounds
+from poqi_checker.poqi_protocol.monolithic import premises
 from poqi_checker.poqi_protocol.monolithic.premises import ignored_events_have_no_effect
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Status
@@ -33,6 +32,7 @@ from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS
 from poqi_core.runs.faults_and_networks import NONE, SILENCE
 from poqi_traces.common_order import find_disorder
 from tests.checker.helpers.partial_answers import asked, found, holding
+from tests.checker.helpers.safeguards import obstacle_to_views, with_safeguards
 from tests.checker.helpers.single_searches import (
     MAJORITY,
     SEARCHES,
@@ -188,7 +188,7 @@ def test_a_random_run_delivers_an_honest_message_that_is_only_answered(
 def test_the_search_by_views_steps_aside_and_says_why(kind: str, monkeypatch) -> None:
     change(monkeypatch, *ANSWERS[kind])
     config = small().config
-    assert "without a change of its state" in obstacle_in_rules(config)
+    assert "without a change of its state" in obstacle_to_views(config)
     assert not meets_premises(config)
 
 
@@ -252,7 +252,7 @@ def test_termination_does_not_hold_of_an_endless_exchange_in_ballots(monkeypatch
 
 @pytest.mark.slow
 def test_the_resends_of_hardened_are_no_endless_exchange(monkeypatch) -> None:
-    monkeypatch.setattr(rounds, "edited_rules", lambda _: ("an edit",))
+    with_safeguards(monkeypatch, watches_steps=True)
     for options in {}, {"network": "lossy", "losses": 2, "ballots": 4}:
         assert search(in_ballots(**options)) is Status.HOLDS
 

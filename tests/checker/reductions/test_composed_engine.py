@@ -11,7 +11,6 @@ from poqi_checker.budget import Limits
 from poqi_checker.composable import obstacle_in_options
 from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol.compositional.conditions import (
-    obstacle_in_rules,
     obstacle_to_composition,
 )
 from poqi_checker.poqi_protocol.results.counterexamples import rank_of
@@ -21,6 +20,7 @@ from tests.checker.helpers.check_command import refusal
 from tests.checker.helpers.random_questions import questions_in_small_rounds
 from tests.checker.helpers.random_questions_for_views import composable_questions
 from tests.checker.helpers.replayed_counterexamples import assert_replays
+from tests.checker.helpers.safeguards import obstacle_to_views
 from tests.soaking import in_soak
 
 UNSAFE = {"view-consistency", "reward-consistency", "termination"}
@@ -143,7 +143,7 @@ def test_in_rounds_composed_views_never_contradict_the_engine_for_rounds() -> No
     closed = (
         question
         for question in questions
-        if not (obstacle_in_options(question) or obstacle_in_rules(question.config))
+        if not (obstacle_in_options(question) or obstacle_to_views(question.config))
     )
     for question in islice(closed, 8):
         inside = replace(question, network="rounds", engine="composed", properties=())

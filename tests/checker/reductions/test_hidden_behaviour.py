@@ -17,7 +17,6 @@ from poqi_checker.poqi_protocol.assumptions.omitted_lies import find_omitted_lie
 from poqi_checker.poqi_protocol.assumptions.scores import find_scores_in_rewards, find_use_of_scores
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
 from poqi_checker.poqi_protocol.assumptions.timers import find_omitted_timer
-from poqi_checker.poqi_protocol.monolithic import premises
 from poqi_checker.poqi_protocol.monolithic.premises import ignored_events_have_no_effect
 from poqi_checker.poqi_protocol.planner import hidden_behaviour
 from poqi_checker.poqi_protocol.planner.hidden_behaviour import list_tested_bounds
@@ -29,6 +28,7 @@ from poqi_core.protocols import broadcast, hardened, published
 from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked, begun, holding
+from tests.checker.helpers.safeguards import with_safeguards
 from tests.checker.helpers.unsafe_edits import harmless
 from tests.selection import as_slow
 from tests.soaking import in_soak, seed_range
@@ -98,7 +98,7 @@ def test_the_shipped_rules_stay_within_the_default_views(readings, monkeypatch) 
     assert max(state.view - state.opened for state in states) == bounds.views - 1
     assert all(map(bounds.run("", ()).is_within_limits, states))
     # A check of the shipped rules also leaves out the rare states in this test.
-    monkeypatch.setattr(premises, "edited_rules", lambda agree_on: ["an edit"])
+    with_safeguards(monkeypatch, tries_everything=True)
     assert ignored_events_have_no_effect.__wrapped__.__wrapped__(bounds.config)
 
 
@@ -163,7 +163,9 @@ def test_a_harmless_edit_keeps_its_search_by_views_with_more_views(monkeypatch) 
     question = asked(nodes=3, faults=1, case="?AA", views=5, engine="composed", network="rounds")
     found = answer(question, Limits(workers=1))
     assert found.results[0].summary == "holds for one sample and 5 views"
-    assert "scores and lies beyond the bounds" in describe_scope(Scope("paper", question, found))
+    assert "scores change nothing; lies beyond the" in describe_scope(
+        Scope("paper", question, found)
+    )
 
 
 @pytest.mark.slow  # Tests edited rules.
@@ -208,7 +210,7 @@ def test_ctrl_c_leaves_no_untested_holds(monkeypatch) -> None:
     def interrupt(question):
         raise KeyboardInterrupt
 
-    monkeypatch.setattr(hidden_behaviour, "is_edited", lambda config: True)
+    with_safeguards(monkeypatch, tests_holds=True)
     monkeypatch.setattr(hidden_behaviour, "list_tested_bounds", interrupt)
     partial = begun(asked())
     partial.take([holding("agreement")])

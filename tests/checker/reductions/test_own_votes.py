@@ -9,7 +9,6 @@ import pytest
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rules
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.question import Question, properties_named
 from poqi_core import PAPER, Config, Received
@@ -21,6 +20,7 @@ from tests.checker.helpers.random_questions_for_views import (
     composable_questions,
     composable_questions_of_two_samples,
 )
+from tests.checker.helpers.safeguards import obstacle_to_views
 from tests.checker.reductions.test_composed_engine_against_full_search import (
     assert_same_verdicts,
     assert_shown,
@@ -108,10 +108,10 @@ def test_views_are_not_composed_if_an_edit_treats_own_votes_apart(
 ) -> None:
     config = Config(4, 1, RETURNED, 1)
     notice_edits()
-    assert obstacle_in_rules(config) is None
+    assert obstacle_to_views(config) is None
     edit(monkeypatch, published, function, old, new)
     notice_edits()
-    assert obstacle_in_rules(config) is not None
+    assert obstacle_to_views(config) is not None
 
 
 @pytest.mark.slow

@@ -20,6 +20,7 @@ from poqi_core.readings import PAPER
 from poqi_core.step import step
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked
+from tests.checker.helpers.safeguards import obstacle_to_views
 from tests.checker.helpers.unsafe_edits import before_counting, decide_on_three_labels, harmless
 from tests.checker.reductions.test_ordered_search import reach
 
@@ -115,7 +116,7 @@ def test_a_shortcut_steps_aside_without_its_premise(shortcut, broken, monkeypatc
 def test_rules_that_heed_a_quote_do_not_go_by_views(kind, condition, monkeypatch) -> None:
     before_counting(monkeypatch, kind, f"if {condition}:\n    return _decide(node, 0)")
     notice_edits()
-    assert f"reads {kind.title().replace('_', '')}." in conditions.obstacle_in_rules(CONFIG)
+    assert f"reads {kind.title().replace('_', '')}." in obstacle_to_views(CONFIG)
 
 
 MORE_THAN_A_COUNT = [

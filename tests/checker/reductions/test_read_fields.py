@@ -12,7 +12,6 @@ from poqi_checker.field_watch import watching_fields
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
 from poqi_checker.poqi_protocol.assumptions.node_steps import list_node_steps
 from poqi_checker.poqi_protocol.assumptions.open_fields import list_open_fields
-from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rules
 from poqi_checker.poqi_protocol.compositional.named_fields import find_named_field
 from poqi_checker.poqi_protocol.compositional.premises import broken_premise
 from poqi_checker.poqi_protocol.results.cache import notice_edits
@@ -27,6 +26,7 @@ from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked
 from tests.checker.helpers.published_readings import random_published_readings
 from tests.checker.helpers.read_field_trials import decide_if, search
+from tests.checker.helpers.safeguards import obstacle_to_views
 from tests.checker.helpers.unsafe_edits import before_counting
 from tests.checker.reductions import test_any_sample
 from tests.soaking import seed_range
@@ -141,7 +141,7 @@ def test_no_run_is_called_shortest_if_a_lie_is_missing(monkeypatch) -> None:
 def test_the_search_by_views_notices_a_read_in_a_rare_state(read, field, monkeypatch) -> None:
     before_counting(monkeypatch, "commit", f"if node.state.view == 99 and {read}:\n    return None")
     notice_edits()
-    assert obstacle_in_rules(CONFIG) == (field and f"with these rules, a node reads {field}")
+    assert obstacle_to_views(CONFIG) == (field and f"with these rules, a node reads {field}")
 
 
 def test_the_search_by_views_watches_ignored_lies_in_later_views(monkeypatch) -> None:
@@ -157,7 +157,7 @@ def test_the_search_by_views_watches_ignored_lies_in_later_views(monkeypatch) ->
 def test_another_order_of_a_sum_keeps_the_search_by_views(monkeypatch) -> None:
     edit(monkeypatch, published, "rewarded", "reward + EARNED", "EARNED + reward")
     notice_edits()
-    assert obstacle_in_rules(CONFIG) is None
+    assert obstacle_to_views(CONFIG) is None
 
 
 # Added fields

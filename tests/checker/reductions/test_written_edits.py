@@ -86,7 +86,7 @@ def test_an_edit_that_outdates_a_list_of_lies_or_timers(name: str, tmp_path: Pat
 def test_a_field_that_is_not_watched_is_noticed(monkeypatch) -> None:
     edits = list_trials.list_edits(inspect.getsource(published))
     edit = next(one for one in edits if one.name == "on_commit:ignored-field:1:obeys-reward")
-    monkeypatch.setattr(read_fields, "list_watched_fields", lambda _: {})
+    monkeypatch.setattr(read_fields, "list_open_fields", lambda _: {})
     assert "agreement holds by the plain search" in list_trials.try_edit(edit).faults
 
 

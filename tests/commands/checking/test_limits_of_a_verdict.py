@@ -34,6 +34,7 @@ from poqi_core.readings import HARDENED, PAPER, REGISTER, SYNCHRONOUS
 from poqi_core.runs.faults_and_networks import CRASH, PARTIALLY_SYNCHRONOUS
 from poqi_core.step import step
 from tests.checker.helpers.partial_answers import asked, found, holding
+from tests.checker.helpers.safeguards import obstacle_to_views
 
 
 def scope_of(question, *, holds=True) -> Scope:
@@ -147,7 +148,7 @@ PREMISES = (
 def test_a_broken_premise_is_caused_by_the_rules(broken, monkeypatch) -> None:
     for name in *PREMISES, "broken_premise":
         monkeypatch.setattr(conditions, name, lambda _, name=name: name != broken)
-    assert Obstacle("views", conditions.obstacle_in_rules(asked().config)).is_caused_by_rules
+    assert Obstacle("views", obstacle_to_views(asked().config)).is_caused_by_rules
 
 
 @pytest.mark.slow

@@ -16,6 +16,7 @@ from poqi_checker.verdict import Verdict
 from poqi_core.readings import HARDENED
 from tests.checker.helpers.check_command import report
 from tests.checker.helpers.partial_answers import asked, found, holding
+from tests.checker.helpers.safeguards import with_safeguards
 
 
 @pytest.fixture(autouse=True)
@@ -36,7 +37,7 @@ def commands_in(lines) -> list[str]:
 @pytest.mark.parametrize("is_verbose", [False, True])
 @pytest.mark.parametrize("is_edited", [False, True])
 def test_the_command_names_the_safety_that_holds(is_edited, is_verbose, monkeypatch) -> None:
-    monkeypatch.setattr(follow_ups, "is_edited", lambda _: is_edited)
+    with_safeguards(monkeypatch, tests_holds=is_edited)
     names = "validity,agreement,integrity,unanimity,total-order,termination,participation"
     answer = made_up(
         asked(names, network="rounds", views=2),
@@ -81,7 +82,7 @@ def test_the_plain_search_gives_no_second_opinion_on_its_own_verdict() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("nodes", ["3", "3-4"])
 def test_the_printed_command_answers(nodes, monkeypatch, capsys) -> None:
-    monkeypatch.setattr(follow_ups, "is_edited", lambda _: True)
+    with_safeguards(monkeypatch, tests_holds=True)
     options = "-f 1 --samples 1 --views 1 --network rounds --property agreement --workers 1"
     main(["check", "-n", nodes, *options.split()])
     (command,) = commands_in(capsys.readouterr().out.splitlines())

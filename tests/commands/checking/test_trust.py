@@ -13,6 +13,7 @@ from poqi_checker.verdict import Verdict
 from poqi_core.readings import HARDENED, PAPER
 from poqi_core.runs.faults_and_networks import SILENCE
 from tests.checker.helpers.partial_answers import asked, found, holding
+from tests.checker.helpers.safeguards import with_safeguards
 from tests.selection import as_slow
 
 VIEWS = "views are independent", "labels and nodes can be renamed"
@@ -87,7 +88,7 @@ def test_the_ordered_search_says_which_lies_it_leaves_out() -> None:
 def test_a_shortcut_that_the_rules_forbid_is_not_trusted(monkeypatch) -> None:
     for name in PREMISES:
         monkeypatch.setattr(trust, name, lambda _: False)
-    monkeypatch.setattr(trust, "edited_rules", lambda _: ("protocols/published.py",))
+    with_safeguards(monkeypatch, are_rules_edited=True, watches_steps=True)
     scope = held(CheckMethod.REDUCED, engine="reduced")
     assert only_tested(scope) == ["forged senders are ignored"]
 
@@ -101,7 +102,7 @@ def test_beside_another_method_the_premises_name_theirs() -> None:
 def test_verbose_names_what_was_watched_of_edited_rules(monkeypatch) -> None:
     scope = held(CheckMethod.STATE_SETS, network="rounds")
     assert "watched" not in scope_text.tabulate_scope(scope)
-    monkeypatch.setattr(trust, "edited_rules", lambda _: ("protocols/published.py",))
+    with_safeguards(monkeypatch, are_rules_edited=True, watches_steps=True)
     shown = " ".join(scope_text.tabulate_scope(scope).split())
     watched = Given.FIELDS, Given.TYPES, Given.TIMERS, Given.COPIES, Given.BOUNDS
     assert f"watched {'; '.join(one.statement for one in watched)} trusted" in shown

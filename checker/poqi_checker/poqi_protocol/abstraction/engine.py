@@ -60,7 +60,7 @@ def list_attempts(
         steps = AbstractSteps(config, fields, drops_quotes="rewards" in fields and not is_read)
         rules = AbstractRules(runs[0], steps)
     search = AnySampleSearch if is_any else AbstractSearch
-    tries_everything = is_any or not may_skip_ignored(config)
+    tries_everything = is_any or not may_skip_ignored(cases[0])
     system = PoqiSystem(cases[0], tries_everything=tries_everything)
     while True:
         events = AbstractEvents(cases[0], rules, byzantine_messages, premise_of(system, rules))

@@ -17,7 +17,6 @@ from random import Random
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.inputs import Inputs
 from poqi_checker.poqi_protocol.adversary.player import Player
-from poqi_checker.poqi_protocol.assumptions.timers import are_timers_edited
 from poqi_core.config import Config
 from poqi_core.messages.events import Event, Received, RoundEnded
 from poqi_core.messages.message_types import EVIDENCE_MESSAGES, LABEL_MESSAGES, Message, Relay
@@ -102,7 +101,7 @@ class _PhasedRun:
         kinds = self._random.sample(_KINDS, len(_KINDS))
         self._places: dict[type, int] = {kind: place for place, kind in enumerate(kinds)}
         self._in_transit: dict[int, list[Received]] = {node: [] for node in self._nodes}
-        self._has_added_timers = are_timers_edited(self._config)
+        self._has_added_timers = instance.safeguards.has_other_timers
         self._repeats = Counter[tuple[int, Event]]()
 
     def play(self) -> None:

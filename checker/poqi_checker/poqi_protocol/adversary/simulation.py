@@ -120,7 +120,8 @@ def run_of(
     if first.violated or len(at_any_time) == len(properties):
         return first
     asked = [entry for entry in properties if entry.premise(first.run.predicted)]
-    player = with_timely_end(first.run, length, ending, aim)
+    has_added = instance.safeguards.has_other_timers
+    player = with_timely_end(first.run, length, ending, aim, has_added_timers=has_added)
     ended, execution = player.result(), player.execution
     judged = [one for one in asked if ended.run.loop is not None or not one.when_stuck]
     return ended._replace(

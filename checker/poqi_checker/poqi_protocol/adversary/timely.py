@@ -14,7 +14,6 @@ from poqi_checker.budget import count_work
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.adversary.player import Player
-from poqi_checker.poqi_protocol.assumptions.timers import are_timers_edited
 from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_core.messages.events import Event, Received
 from poqi_core.messages.message_types import (
@@ -125,21 +124,24 @@ def _length_near(run: Run, aim: Aim, random: Random) -> int:
     return min(least + int(9 * random.random() * len(run.honest) ** 2), len(run.deliveries))
 
 
-def with_timely_end(run: Run, length: int | None, random: Random, aim: Aim | None) -> Player:
+def with_timely_end(
+    run: Run, length: int | None, random: Random, aim: Aim | None, *, has_added_timers: bool = True
+) -> Player:
     """Play ``length`` steps of ``run``, or else up to ``aim``, and go on in a timely network.
 
-    If the nodes never finish, the player's run has the loop.
+    If the nodes never finish, the player's run has the loop.  Without ``has_added_timers``, nodes
+    are not asked for other timers than the shipped ones, which is quicker.
     """
     if length is None:
         assert aim is not None
         length = _length_near(run, aim, random)
     habits = draw_habits(run, random)
-    played = TimelyRun(run, length, habits).play()
+    played = TimelyRun(run, length, habits, has_added_timers=has_added_timers).play()
     if played.execution.run.loop is None:
         return played
     # A shorter beginning often stalls too, and is easier to read.
     for shorter in sorted({0, length // 8, length // 4, length // 2} - {length}):
-        other = TimelyRun(run, shorter, habits).play()
+        other = TimelyRun(run, shorter, habits, has_added_timers=has_added_timers).play()
         if other.execution.run.loop is not None:
             played = other
             break
@@ -152,7 +154,9 @@ def with_timely_end(run: Run, length: int | None, random: Random, aim: Aim | Non
 class TimelyRun:
     """The first ``length`` steps of a run, and their timely end with given habits."""
 
-    def __init__(self, run: Run, length: int, habits: Habits) -> None:
+    def __init__(
+        self, run: Run, length: int, habits: Habits, *, has_added_timers: bool = True
+    ) -> None:
         self._player = Player(replace(run, deliveries=(), ballots=None, views=None), ())
         self._execution = self._player.execution
         self._habits = habits
@@ -163,7 +167,7 @@ class TimelyRun:
         self._seen: dict[GlobalState, list[tuple[int, list[int]]]] = {}
         """Each global state so far without its ballots -> its times, each with these ballots."""
         self._false_loops = 0
-        self._has_added_timers = are_timers_edited(run.config)
+        self._has_added_timers = has_added_timers
         self._added_length = (1, COLLECTION, TIMEOUT)[length % 3]
         for delivery in run.deliveries[:length]:
             self._perform(delivery)

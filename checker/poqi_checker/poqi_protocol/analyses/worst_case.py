@@ -135,7 +135,9 @@ class PublishedProtocol:
         """
         notice_edits()
         question = Question(nodes, faults, readings, byzantine=())
-        if obstacle := obstacle_in_options(question) or obstacle_in_rules(question.config):
+        if obstacle := obstacle_in_options(question) or obstacle_in_rules(
+            question.config, question.safeguards
+        ):
             raise QuestionError(f"the worst case cannot be computed: {obstacle}")
         if readings.reward_when != "decided":
             raise QuestionError(

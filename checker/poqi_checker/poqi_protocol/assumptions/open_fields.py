@@ -117,11 +117,6 @@ def list_open_fields(config: Config) -> Mapping[str, OpenField]:
     return {str(one): one for form in list_forms(config) for one in _list_fields_of(form)}
 
 
-def list_watched_fields(config: Config) -> Mapping[str, OpenField]:
-    """Return the open fields if the rules are edited; a test watches the shipped ones."""
-    return list_open_fields(config) if edited_rules(config.readings.agree_on) else {}
-
-
 @until_edited
 @cache
 def _list_fields_of(form: type) -> tuple[OpenField, ...]:

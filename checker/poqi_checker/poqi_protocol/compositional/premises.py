@@ -21,7 +21,7 @@ from poqi_checker.budget import check_budget
 from poqi_checker.field_watch import FieldReadError, watching_fields
 from poqi_checker.poqi_protocol.assumptions.added_messages import contents, message_of
 from poqi_checker.poqi_protocol.assumptions.answers import ONLY_ANSWERS
-from poqi_checker.poqi_protocol.assumptions.open_fields import list_watched_fields
+from poqi_checker.poqi_protocol.assumptions.open_fields import list_open_fields
 from poqi_checker.poqi_protocol.assumptions.sampling import LABELS
 from poqi_checker.poqi_protocol.compositional.node import (
     Leave,
@@ -35,6 +35,7 @@ from poqi_checker.poqi_protocol.compositional.node import (
 )
 from poqi_checker.poqi_protocol.compositional.transitions import concrete_events, ways_to_leave
 from poqi_checker.poqi_protocol.results.cache import cached_on_disk, until_edited
+from poqi_checker.safeguards import Safeguards
 from poqi_core.config import Config
 from poqi_core.history import EVERY_FACET, Facet, Record, extend_record
 from poqi_core.messages.events import CollectionClosed, Event, Received, Sample, TimeOut
@@ -80,7 +81,8 @@ def meets_premises(config: Config) -> bool:
 @lru_cache
 def broken_premise(config: Config) -> str | None:
     """Return what the code does that the ``composed`` engine rules out; None if nothing."""
-    watched = [field.watched() for field in list_watched_fields(config).values()]
+    fields = list_open_fields(config) if Safeguards.of(config).watches_steps else {}
+    watched = [field.watched() for field in fields.values()]
     try:
         with watching_fields(watched):
             _Check(_within_bounds(config), is_watched=bool(watched)).every_kind_of_view()

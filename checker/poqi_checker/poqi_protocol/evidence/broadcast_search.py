@@ -12,7 +12,6 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
 from poqi_checker.budget import Budget, ExhaustedError
-from poqi_checker.poqi_protocol.conformance.shipped import is_edited
 from poqi_checker.poqi_protocol.results.cache import cached_on_disk
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_checker.question import Question, properties_named
@@ -29,7 +28,7 @@ _PROMISES = "validity", "evidence-agreement", "termination"
 def searches_broadcast(question: Question) -> bool:
     """Return whether ``question`` is about an edited broadcast that is small enough to search."""
     is_small = question.config.has_broadcast and question.nodes <= _MOST_NODES
-    return is_small and is_edited(question.config)
+    return is_small and question.safeguards.proves_again
 
 
 def broadcast_holds(question: Question, budget: Budget) -> bool:

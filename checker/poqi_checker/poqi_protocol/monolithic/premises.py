@@ -29,8 +29,8 @@ from poqi_checker.poqi_protocol.monolithic.system import (
     can_wait,
 )
 from poqi_checker.poqi_protocol.results.cache import cached_on_disk
+from poqi_checker.safeguards import Safeguards
 from poqi_checker.system import Ignored, Outcome
-from poqi_common.core_edits import edited_rules
 from poqi_core.config import Config
 from poqi_core.messages.events import Received
 from poqi_core.node.step_outputs import Output
@@ -41,9 +41,9 @@ _EVER = 10**6
 """A bound on views and ballots that is too high to be reached in this test."""
 
 
-def may_skip_ignored(config: Config) -> bool:
+def may_skip_ignored(case: Instance) -> bool:
     """Return whether the plain search may skip what a node ignores; never with edited rules."""
-    return not edited_rules(config.readings.agree_on) and ignored_events_have_no_effect(config)
+    return not case.safeguards.tries_everything and ignored_events_have_no_effect(case.config)
 
 
 @cached_on_disk
@@ -52,8 +52,9 @@ def ignored_events_have_no_effect(config: Config) -> bool:
     config = replace(config, proofs=0)
     if not passes_on_random_walks(config, _ignores_repeated_events):
         return False
-    is_edited = bool(edited_rules(config.readings.agree_on))
-    return not is_edited or all(map(_skips_no_lie_in_rare_states, list_tested_configs(config)))
+    if not Safeguards.of(config).tries_everything:
+        return True
+    return all(map(_skips_no_lie_in_rare_states, list_tested_configs(config)))
 
 
 def _skips_no_lie_in_rare_states(config: Config) -> bool:

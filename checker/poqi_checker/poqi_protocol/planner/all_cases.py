@@ -56,7 +56,7 @@ def obstacle_to_one_node(question: Question, entry: Property) -> str | None:
     return (
         question.named_engine
         or obstacle_in_readings(question)
-        or obstacle_in_rules(question.config)
+        or obstacle_in_rules(question.config, question.safeguards)
     )
 
 
@@ -85,7 +85,14 @@ def _only_bounds(instance: Instance, labels: int) -> Instance:
     # Honest nodes can predict labels that liars may not use.
     labels = max(labels, engine_for(instance).labels)
     predicted = ((0,) * config.nodes,) * len(instance.predicted)
-    return Instance(config, predicted, instance.views, instance.start_view, adversary_labels=labels)
+    return Instance(
+        config,
+        predicted,
+        instance.views,
+        instance.start_view,
+        adversary_labels=labels,
+        decided=instance.decided,
+    )
 
 
 def obstacle_to_views(question: Question, entry: Property) -> str | None:
@@ -104,7 +111,9 @@ def obstacle_to_views(question: Question, entry: Property) -> str | None:
         return "there is only one case"
     if question.sorted_patterns_count > MOST_INSTANCES:
         return f"there are more than {MOST_INSTANCES:,} cases"
-    return obstacle_in_property(question, entry) or obstacle_in_rules(question.config)
+    return obstacle_in_property(question, entry) or obstacle_in_rules(
+        question.config, question.safeguards
+    )
 
 
 def by_single_views(answer: PartialAnswer, question: Question) -> str | None:

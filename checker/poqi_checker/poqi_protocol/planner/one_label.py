@@ -7,7 +7,6 @@ What remains is that every outcome ends its sample, which counting the votes sho
 
 from dataclasses import replace
 
-from poqi_checker.poqi_protocol.conformance.shipped import is_edited
 from poqi_checker.poqi_protocol.evidence.counts import holding_by_counts
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.searches import sweep
@@ -27,7 +26,7 @@ def is_target(question: Question, entry: Property) -> bool:
 
 def obstacle(question: Question, entry: Property) -> str | None:
     """Say why one label cannot stand for all; None if it may."""
-    if is_edited(question.config):
+    if question.safeguards.proves_again:
         return CausedByRules("edited rules may let labels steer the ballots")
     return question.named_engine
 

@@ -15,7 +15,6 @@ from poqi_checker.poqi_protocol.conformance.check import (
     smallest_config,
 )
 from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
-from poqi_checker.poqi_protocol.conformance.shipped import is_edited
 from poqi_checker.poqi_protocol.evidence.broadcast_search import (
     broadcast_holds,
     searches_broadcast,
@@ -78,7 +77,10 @@ def by_proof(answer: PartialAnswer, question: Question) -> str | None:
                     "with these rules, a search finds a run that breaks the broadcast's promises"
                 )
     proved = proved_config(question.config)
-    if is_edited(question.config) and (reason := gap_in_size(question.config, proved)) is not None:
+    if (
+        question.safeguards.proves_again
+        and (reason := gap_in_size(question.config, proved)) is not None
+    ):
         return _by_runs_alone(answer, question, runs, CausedByRules(reason))
     method = CheckMethod.BROADCAST if searches_broadcast(question) else CheckMethod.PROOF
     _by_counts(answer, question, method)
@@ -98,7 +100,7 @@ def _step_outside_the_proof(
     answer: PartialAnswer, question: Question, runs: RandomRuns
 ) -> ForbiddenStep | None:
     """Return a step that the conformance check or the ``runs`` show; None if there is none."""
-    if is_edited(question.config):
+    if question.safeguards.proves_again:
         _tell_of_unproved_python(answer, question)
     effort = Effort(question)
     # Most runs come after the check, since a step that it refutes can steer them.

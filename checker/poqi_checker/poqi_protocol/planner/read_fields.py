@@ -10,7 +10,7 @@ from dataclasses import replace
 
 from poqi_checker.field_watch import FieldReadError, watching_fields
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.assumptions.open_fields import OpenField, list_watched_fields
+from poqi_checker.poqi_protocol.assumptions.open_fields import OpenField, list_open_fields
 from poqi_checker.poqi_protocol.results.verdicts import Finding, InstanceResult, Status
 from poqi_checker.question import Question
 from poqi_core.properties import Property
@@ -20,7 +20,7 @@ class ReadFields:
     """What the searches of some cases of ``question`` have seen the rules read."""
 
     def __init__(self, question: Question) -> None:
-        self._open = list_watched_fields(question.config)
+        self._open = list_open_fields(question.config) if question.safeguards.watches_steps else {}
         self._drops_quotes = "rewards" in question.abstract and not question.is_for_any_sample
         self._varied: frozenset[str] = frozenset()
         self._unexhausted: dict[str, Status] = {}

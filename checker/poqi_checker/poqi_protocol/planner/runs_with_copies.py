@@ -11,7 +11,6 @@ from collections.abc import Hashable
 from dataclasses import replace
 
 from poqi_checker.poqi_protocol.adversary.copy_runs import CopyRuns
-from poqi_checker.poqi_protocol.conformance.shipped import is_edited
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.results.cache import has_passed, note_passes
@@ -23,12 +22,16 @@ from poqi_core.properties import EVERY_PROPERTY, Property
 
 def precede_searches(question: Question, entry: Property) -> bool:
     """Return whether the rules are edited, so that the runs come before any search."""
-    return question.is_searchable(entry) and is_edited(question.config)
+    return question.is_searchable(entry) and question.safeguards.attacks_first
 
 
 def precede_long_search(question: Question, entry: Property) -> bool:
     """Return whether the shipped rules get the runs, after the other random runs."""
-    if not question.is_searchable(entry) or question.named_engine or is_edited(question.config):
+    if (
+        not question.is_searchable(entry)
+        or question.named_engine
+        or question.safeguards.attacks_first
+    ):
         return False
     effort = Effort(question)
     return effort.is_long_with_samples and not effort.is_settled_by_views(entry)

@@ -11,7 +11,6 @@ from collections.abc import Callable, Hashable
 from dataclasses import replace
 
 from poqi_checker.budget import ExhaustedError, Resource
-from poqi_checker.poqi_protocol.conformance.shipped import is_edited
 from poqi_checker.poqi_protocol.monolithic.state_sets_engine import can_search_by_sets
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
@@ -44,7 +43,7 @@ def take_turns(
     searched = [
         entry for entry in answer.open(question.properties) if can_search_by_sets(question, entry)
     ]
-    if not (runs and searched and answer.limits.searches and is_edited(question.config)):
+    if not (runs and searched and answer.limits.searches and question.safeguards.attacks_first):
         return
     with answer.working_on("testing the rules"):
         question = with_true_symmetry(question.about(searched))

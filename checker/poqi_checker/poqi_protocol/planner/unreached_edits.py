@@ -26,7 +26,6 @@ from poqi_checker.poqi_protocol.adversary.player import (
     watching_steps,
 )
 from poqi_checker.poqi_protocol.adversary.simulation import run_of
-from poqi_checker.poqi_protocol.conformance.shipped import is_edited
 from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine
 from poqi_checker.poqi_protocol.plain_search.node_events import SharedRules
 from poqi_checker.poqi_protocol.plain_search.state_sets import StateSetSearch
@@ -65,7 +64,7 @@ def find_unreached_lines(answer: PartialAnswer, question: Question) -> Unreached
     Raises:
         RuleError: an edited rule raises an exception, or is not deterministic.
     """
-    if not is_edited(question.config):
+    if not question.safeguards.tests_holds:
         return None
     watch = watch_edited_lines(question.readings.agree_on)
     taken = {index for result in answer.found.results for index in result.taken_lines}

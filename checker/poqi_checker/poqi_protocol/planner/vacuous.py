@@ -3,7 +3,6 @@
 The reasons are facts about the shipped rules, so edited rules get the proof or a search.
 """
 
-from poqi_checker.poqi_protocol.conformance.shipped import is_edited
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.results.vacuity import (
     build_vacuous_result,
@@ -22,13 +21,13 @@ def is_vacuous(question: Question, entry: Property) -> bool:
     if not config.uses_evidence or question.named_engine is not None:
         return False
     if by_partition(question, entry) is not None:
-        return not is_edited(config)
+        return not question.safeguards.proves_again
     vacuity = by_protocol(config, question.samples, entry)
     if vacuity is None:
         return False
     # That a node finishes its one sample only once is known where the proof applies.
     is_known = not vacuity.needs_samples or obstacle_to_agreement(question) is None
-    return is_known and not is_edited(config)
+    return is_known and not question.safeguards.proves_again
 
 
 def by_vacuity(answer: PartialAnswer, question: Question) -> None:

@@ -1,0 +1,62 @@
+"""What a check does in addition if its rules are edited.
+
+CI proves and tests the shipped rules, so their checks take shortcuts.  :func:`.answer.answer`
+decides once which of these end, and the question passes that on to each of its cases.
+``ARCHITECTURE.md`` has the table.
+"""
+
+from typing import NamedTuple, Self
+
+from poqi_common.core_edits import edited_rules
+from poqi_core.config import Config
+from poqi_core.node.state import initial
+from poqi_core.protocols.running_timers import added_timers
+
+
+class Safeguards(NamedTuple):
+    """The safeguards of one check; the shipped rules need none.
+
+    Attributes:
+        are_rules_edited: for the notes; what the checker does follows from the other fields.
+        proves_again: what CI has proved of the shipped rules does not count.
+        attacks_first: no random run is spared, and some come before and between the searches.
+        tries_everything: the plain search skips nothing, and the others check more of what they do.
+        watches_steps: the searches watch which fields are read, and where nodes go on forever.
+        tests_holds: a ``holds`` gets a cross-check, further tests, and a list of unreached lines.
+        has_other_timers: ``timers()`` is edited, so what knows only the shipped ones steps aside.
+    """
+
+    are_rules_edited: bool = False
+    proves_again: bool = False
+    attacks_first: bool = False
+    tries_everything: bool = False
+    watches_steps: bool = False
+    tests_holds: bool = False
+    has_other_timers: bool = False
+
+    @classmethod
+    def of(cls, config: Config) -> Self:
+        """Return the safeguards for the rules that the protocol of ``config`` now has in memory."""
+        if not (edits := edited_rules(config.readings.agree_on)):
+            return cls()
+        return cls(
+            are_rules_edited=True,
+            proves_again=True,
+            attacks_first=True,
+            tries_everything=True,
+            watches_steps=True,
+            tests_holds=True,
+            has_other_timers=any(map(_is_of_timers, edits)) or _begins_with_added_timer(config),
+        )
+
+
+def _is_of_timers(edit: str) -> bool:
+    return edit.endswith(":timers") or "running_timers" in edit
+
+
+def _begins_with_added_timer(config: Config) -> bool:
+    """Return whether a field of ``Timers`` has a timer as its default."""
+    try:
+        return not config.has_broadcast and bool(added_timers(config, initial(config, 0)))
+    except Exception:  # The first run raises this again, and reports it as the edit's error.
+        return True
