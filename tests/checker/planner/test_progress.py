@@ -2,14 +2,26 @@
 
 import re
 from contextlib import nullcontext
+from multiprocessing import get_context
 from random import Random
 
 import pytest
 
+from poqi_checker import budget
+from poqi_checker.answer import answer as answer_question
+from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.conformance import check
 from poqi_checker.poqi_protocol.conformance.kinds import Proved
 from poqi_checker.poqi_protocol.planner.conclusion import conclude
-from poqi_checker.progress import OPEN, Progress, SearchProgress, in_a_line
+from poqi_checker.progress import (
+    OPEN,
+    Progress,
+    SearchProgress,
+    SharedProgress,
+    WorkerProgress,
+    in_a_line,
+    report_progress,
+)
 from poqi_common import progress as lines
 from poqi_core.properties import EVERY_PROPERTY
 from poqi_core.readings import HARDENED
@@ -138,3 +150,31 @@ def test_the_check_of_the_code_counts_what_it_has_proved(monkeypatch) -> None:
         (done, f"checking: {done} of {total} duties") for done in range(total + 1)
     ]
     assert shown[-1][1].activity == "checking"
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("start_view", [0, 2])
+def test_a_search_in_rounds_tells_how_many_views_it_has_reached(start_view, monkeypatch) -> None:
+    monkeypatch.setattr(budget, "_SECONDS_BETWEEN_CHECKS", 0)
+    options = {"network": "rounds", "engine": "full", "views": 3, "start_view": start_view}
+    shown = []
+    question = asked("integrity", case="ABCD", **options)
+    assert answer_question(question, Limits(workers=1), lambda now: shown.append(now.views))
+    reached = [views for views in shown if views != (0, 0)]
+    assert reached == sorted(reached)
+    assert {*reached} == {(1, 3), (2, 3), (3, 3)}
+
+
+def test_of_several_workers_the_line_shows_the_one_with_the_fewest_views() -> None:
+    shared = SharedProgress(3)
+
+    def work(part: WorkerProgress) -> None:
+        shared.reserve_part()
+        report_progress(part)
+
+    parts = WorkerProgress(5, views_reached=4, views=8), WorkerProgress(6, views_reached=2, views=8)
+    for part in *parts, WorkerProgress(7):  # The third one's search does not tell.
+        worker = get_context("fork").Process(target=work, args=(part,))
+        worker.start()
+        worker.join()
+    assert shared.read() == WorkerProgress(18, views_reached=2, views=8)
