@@ -49,7 +49,7 @@ def search(question: Question) -> Finding:
         ordered.explore(budget)
         violation = ordered.violations.get(entry.name)
         return ordered.list_findings(entry)[case] if violation is None else violation[1]
-    if question.engine != "auto":
+    if question.engine != "auto" and not question.abstract:  # An abstraction names "full".
         (result,) = explore(question, case, [[entry]], budget, {})
         return result.findings[entry.name]
     engine = AbstractEngine(question.abstract, [case]) if question.abstract else StateSetEngine()
