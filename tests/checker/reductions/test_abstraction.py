@@ -237,6 +237,18 @@ def test_it_steps_aside_where_it_cannot_follow(monkeypatch, function, old, new, 
     assert judge(case_of("ABB", replace(PAPER, timeout="vote"), fault=NONE)) is status
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("is_undone", [False, True], ids=["noted", "noted and undone"])
+def test_termination_does_not_hold_if_noted_lies_lead_in_a_circle(monkeypatch, is_undone) -> None:
+    # Only a liar repeats its vote, and a node does nothing about that but note it.
+    noted = f"node.log._replace(decided=() if {is_undone} and node.log.decided else (9,))"
+    edit(monkeypatch, published, "on_view_change", "return Reason.DUPLICATE", f"node.log = {noted}")
+    readings = replace(PAPER, decide="obey")
+    case = case_of("AAA?", readings, faults=1, fault=BYZANTINE, views=1, adversary_labels=1)
+    assert ("endless" in search_exactly(case)) == is_undone
+    assert judge(case) is (Status.MAY_NOT_END if is_undone else Status.HOLDS)
+
+
 def test_termination_does_not_hold_of_a_run_that_is_cut() -> None:
     assert judge(case_of("ABB", faults=1, fault=NONE, views=1)) is not Status.HOLDS
     assert judge(case_of("ABBB", faults=1, fault=NONE, views=1)) is Status.MAY_NOT_END
