@@ -40,7 +40,7 @@ def make_up(instance, exhausted: Resource | None = None) -> InstanceResult:
 
 @pytest.fixture
 def spread(monkeypatch):
-    """Return the workers, and the sizes of the chunks that they get together after the first."""
+    """Return the workers, and the sizes of the chunks that they get together in the end."""
 
     def run(question: Question, **limits) -> tuple[int, list[int]]:
         calls = []
@@ -51,8 +51,8 @@ def spread(monkeypatch):
 
         monkeypatch.setattr(parallel, "results_in_order", noting)
         assert sweep(question, **limits).verdict is Verdict.HOLDS
-        (_, first), others = calls
-        assert first == [1]
+        *first, others = calls
+        assert [sizes for _, sizes in first] == ([] if question.abstract else [[1]])
         return others
 
     return run
@@ -65,8 +65,29 @@ def test_each_of_32_workers_gets_a_chunk_and_two_share_as_much_as_one(spread) ->
 
 
 def test_chunks_that_can_change_a_verdict_do_not_follow_the_workers(spread) -> None:
-    assert spread(replace(README, abstract=("rewards",)), workers=32)[1] == [31, 32, 32, 32]
+    assert spread(replace(README, abstract=("rewards",)), workers=32)[1] == [32, 32, 32, 32]
     assert spread(README, workers=32, states=1000)[1] == [31, 32, 32, 32]
+
+
+@pytest.mark.slow
+def test_other_machines_search_the_first_abstract_case_with_its_kind() -> None:
+    class Counting(InlineExecutor):
+        calls = 0
+
+        def submit(self, function, /, *arguments):
+            self.calls += 1
+            return super().submit(function, *arguments)
+
+    question = replace(README, nodes=3, faults=0, samples=1, views=1, abstract=("rewards",))
+    here = sweep(question)
+    there = sweep(question, machines=Machines(executor := Counting(), 2, None))
+    assert executor.calls
+    assert (there.verdict, there.states, there.finished) == (
+        here.verdict,
+        here.states,
+        here.finished,
+    )
+    assert here.finished == here.instances > 1
 
 
 def test_no_more_workers_begin_than_there_is_room_for_this_process(spread, monkeypatch) -> None:
