@@ -130,21 +130,31 @@ def _convert(config: Config, thing: _Thing, convert: Callable[[str, int, str], o
 
     ``convert`` gets the kind of the number, the number, and the name of its field.
     """
-    if isinstance(thing, Send | Received):
+    if isinstance(thing, (Send, Received)):
         return cast("_Thing", replace(thing, message=_convert(config, thing.message, convert)))
-    if isinstance(thing, AppliedRule | IgnoredEvent):
+    form: type = type(thing)
+    if not (named := _list_fields_to_convert(form, config.names_samples)):
         return thing
+    values = [
+        getattr(thing, name) if kind is None else convert(kind, getattr(thing, name), field)
+        for name, kind, field in named
+    ]
+    return type(thing)(*values)
+
+
+@cache
+def _list_fields_to_convert(form: type, names_samples: bool) -> list[tuple[str, str | None, str]]:
+    """Return each field's name, kind of number and full name; nothing if none has a kind."""
+    if issubclass(form, AppliedRule | IgnoredEvent):
+        return []
     kinds = _KINDS
-    if isinstance(thing, LabelMessage):
+    if issubclass(form, LabelMessage):
         kinds = {"view": "view", "reward": "reward"}
-        kinds |= {"sample": "sample"} if config.names_samples else {}
-    names, owner = vars(type(thing))["__match_args__"], type(thing).__name__
+        kinds |= {"sample": "sample"} if names_samples else {}
+    names = vars(form)["__match_args__"]
     if kinds.keys().isdisjoint(names):
-        return thing
-    values = ((name, getattr(thing, name)) for name in names)
-    return type(thing)(
-        *[convert(kinds[n], value, f"{owner}.{n}") if n in kinds else value for n, value in values]
-    )
+        return []
+    return [(name, kinds.get(name), f"{form.__name__}.{name}") for name in names]
 
 
 def _make_plain(kind: str, value: object, field: str) -> object:
@@ -171,7 +181,8 @@ class _AnySample:
 
     def __init__(self, nodes: int, ask: Ask, compare: Ask) -> None:
         self.ask, self._compare, self._periods = ask, compare, {"view": nodes, "sample": 1}
-        self.rewards = tuple([Unknown(compare) for _ in range(nodes)])
+        self._nodes = nodes
+        self._read: dict[int, Hashable] = {}
 
     def make(
         self, kind: str, value: int, _: str = "", reach: _Reach = _EXACT
@@ -183,10 +194,14 @@ class _AnySample:
 
     def read(self, get: Reader, place: int) -> Hashable:
         """Return a field of the state that ``get`` has."""
-        if place == _REWARDS:
-            return self.rewards
-        value = get(place)
-        return self.make(_POSITIONS[place], cast("int", value)) if place in _POSITIONS else value
+        if place not in self._read:
+            if place == _REWARDS:
+                self._read[place] = tuple([Unknown(self._compare) for _ in range(self._nodes)])
+            elif place in _POSITIONS:
+                self._read[place] = self.make(_POSITIONS[place], cast("int", get(place)))
+            else:
+                return get(place)
+        return self._read[place]
 
 
 class AnySampleSteps(AbstractSteps):

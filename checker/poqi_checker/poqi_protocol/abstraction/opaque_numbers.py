@@ -114,12 +114,14 @@ def _comparison(compare: Callable[[int, int], bool]) -> Callable[[object, object
         self = cast("Position", one)
         if type(other) is Unknown:
             return self._ask()
-        other = _as_position(self.kind, other)
+        if type(other) is not Position or other.kind != self.kind:
+            refuse(self.kind)
         if self._reach and other._reach:
             return self._ask()
         gap, reach = self._offset - other._offset, self._reach - other._reach
-        gaps = (gap, 0, reach) if reach and gap * reach <= 0 else (gap,)
-        answers = {compare(each, 0) for each in gaps}
+        if not reach or gap * reach > 0:
+            return compare(gap, 0)
+        answers = {compare(gap, 0), compare(0, 0), compare(reach, 0)}
         return answers.pop() if len(answers) == 1 else self._ask()
 
     return method

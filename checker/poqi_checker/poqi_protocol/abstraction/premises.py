@@ -25,6 +25,8 @@ from poqi_core.config import Config
 from poqi_core.messages.events import Event
 from poqi_core.node.state import NodeState
 
+_ALWAYS_READ = [NodeState._fields.index(name) for name in ("node", "view")]
+
 
 @dataclass(frozen=True)
 class _OpaqueConfig(ConfigWithStep):
@@ -44,28 +46,35 @@ class _OpaqueConfig(ConfigWithStep):
         if state.sample:
             return state, HAS_LEFT
         flat = state + state.log
-        tables = self._known[event].items()
-        known = (table.get(itemgetter(*places)(flat)) for places, table in tables)
-        writes, outputs = next(filter(None, known), None) or self._learn(state, event)
+        tables = self._known[event]
+        for places, table in tables.items():
+            if known := table.get(itemgetter(*places)(flat)):
+                break
+        else:
+            places, known = self._learn(state, event)
+            tables[places][itemgetter(*places)(flat)] = known
+        writes, outputs = known
         if not writes:
             return state, outputs
         return apply_writes(flat, writes.items())._replace(rewards=state.rewards), outputs
 
-    def _learn(self, state: NodeState, event: Event) -> Written:
-        flat, read = state + state.log, set(map(NodeState._fields.index, ("node", "view")))
+    def _learn(self, state: NodeState, event: Event) -> tuple[tuple[int, ...], Written]:
+        """Return the places that the step reads, and its result."""
+        flat, read = state + state.log, set(_ALWAYS_READ)
 
         def get(place: int) -> Hashable:
             read.add(place)
             return flat[place]
 
         branches = self._steps.run_opaquely(get, event)
+        places = tuple(sorted(read))
+        if len(branches) == 1 and len(branches[0][1]) == 1:  # There is nothing to merge.
+            return places, branches[0]
         alike = [*dict.fromkeys((tuple(writes.items()), outputs) for writes, outputs in branches)]
         # A node and its twin take the same branch, but not all nodes and views do.
         writes, _ = alike[(state.node + state.view) % len(alike)]
         result = dict(writes), tuple(dict.fromkeys(one for _, some in alike for one in some))
-        places = tuple(sorted(read))
-        self._known[event][places][itemgetter(*places)(flat)] = result
-        return result
+        return places, result
 
 
 def _in_any_sample(test: Callable[[Instance], str | None], bounds: Instance) -> str | None:
