@@ -16,6 +16,7 @@ from poqi_checker.budget import Budget
 from poqi_checker.poqi_protocol.abstraction import any_sample as abstract_sample
 from poqi_checker.poqi_protocol.abstraction.engine import AbstractEngine
 from poqi_checker.poqi_protocol.abstraction.opaque_numbers import Position, list_branches
+from poqi_checker.poqi_protocol.abstraction.scan import UnsupportedError
 from poqi_checker.poqi_protocol.assumptions import node_steps
 from poqi_checker.poqi_protocol.results import cache
 from poqi_checker.poqi_protocol.results.verdicts import Status
@@ -527,3 +528,11 @@ def test_an_omitted_lie_is_tested_for_any_sample(monkeypatch) -> None:
     (result,) = answer(question).results
     cache.notice_edits()
     assert "needs or stores the value" in result.reason
+
+
+@pytest.mark.parametrize("compare", [eq, ne, lt, le, gt, ge])
+def test_a_view_cannot_be_compared_with_a_sample(compare) -> None:
+    view, sample = Position(bool, "view", 4, 0), Position(bool, "sample", 1, 0)
+    for pair in (view, sample), (sample, view):
+        with pytest.raises(UnsupportedError):
+            compare(*pair)
