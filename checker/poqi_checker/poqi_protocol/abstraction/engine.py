@@ -148,7 +148,10 @@ class _Judge:
             with bounded_by(budget):
                 while True:
                     with suppress(OutdatedError):
-                        return self._attempt(next(attempts), budget) | self._runs
+                        findings = self._attempt(search := next(attempts), budget)
+                        search.close()
+                        return findings | self._runs
+                    del search
                     gc.collect()
         except ExhaustedError:
             return dict.fromkeys(self._open, Status.UNFINISHED) | self._runs

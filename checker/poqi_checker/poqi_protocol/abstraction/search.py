@@ -97,10 +97,9 @@ class AbstractRules(SharedRules):
         if isinstance(before, Fork):
             return before.results[cast("Pick", value).branch]
         transition = self.steps.find_transition(before, self._codes[state], event, value)
-        results = [
-            Effect(self._follow(state, branch), sent, is_early, branch.outputs)
-            for branch, sent, is_early in self._told(transition, before.node)
-        ]
+        results = []
+        for branch, sent, is_early in self._told(transition, before.node):
+            results.append(Effect(self._follow(state, branch), sent, is_early, branch.outputs))
         if len(results) == 1:
             return results[0]
         # The rules of a round only number states and events, so a fork can pass for a state.
@@ -108,6 +107,8 @@ class AbstractRules(SharedRules):
         return Effect(self.states.number(fork), NOTHING, False, _FORKED)
 
     def _follow(self, state: int, branch: Branch) -> int:
+        if not branch.writes:
+            return state
         code = self._codes[state] & branch.kept | branch.written
         if (after := self._numbers.get(code)) is None:
             before = self.states.values[state]
@@ -215,11 +216,11 @@ class AbstractRounds(NodeRounds):
         self.lies = _QuietLiesBesideForks(events, self.wait)
 
     def _take(self, here: NodeInRound, record: int, event: int) -> Sequence[int]:
-        picks = self._rules.list_picks(self._rules.effect(here.state, event).state)
         take = super()._take
-        if not picks:
+        if self._rules.effect(here.state, event).outputs is not _FORKED:
             return take(here, record, event)
         fork = self._rules.apply(here, event)
+        picks = self._rules.list_picks(fork.state)
         return [after for pick in picks for after in take(fork, record, pick)]
 
 
@@ -246,6 +247,15 @@ class AbstractSearch(StateSetSearch):
         yield from super().explore(budget)
         self._rules.settle()
         self._rules.check_readers()
+
+    def close(self) -> None:
+        """Free the caches, after which neither this search nor its rules can be used.
+
+        They form cycles, which the garbage collector would take much longer to find.
+        """
+        nodes = self.nodes
+        for part in *self._cases, nodes.lies, nodes.events.rules, nodes.events, nodes, self:
+            vars(part).clear()
 
     def list_taken_lines(self) -> tuple[int, ...]:
         """Return the edited lines that the steps so far have run, as indices into all of them."""

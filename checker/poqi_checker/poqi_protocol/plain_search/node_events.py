@@ -170,6 +170,8 @@ class NodeEvents:
 
     def without_stale(self, here: NodeInRound) -> NodeInRound:
         """Return the node without its messages if it has left the bounds, or that are stale."""
+        if self._premise is None and self.rules.is_within_limits(here.state):
+            return here
         stale = [event for event in here.due if self._is_stale(here.state, event)]
         return here._replace(due=here.due.difference(stale)) if stale else here
 
