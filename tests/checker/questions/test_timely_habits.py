@@ -93,7 +93,9 @@ def test_each_habit_is_drawn_for_some_runs_and_lies_only_for_liars() -> None:
 def test_a_steered_run_becomes_timely_soon_after_the_ballot_before_its_aim(monkeypatch) -> None:
     lengths = []
     ended = TimelyRun(RUN, 0, HABITS)
-    monkeypatch.setattr(timely, "TimelyRun", lambda run, length, _: lengths.append(length) or ended)
+    monkeypatch.setattr(
+        timely, "TimelyRun", lambda run, length, *_, **__: lengths.append(length) or ended
+    )
     steps = tuple(Delivery(1, BallotTimeOut(0, number // 100)) for number in range(700))
     aim = SimpleNamespace(ballots={2, 5})
     timely.with_timely_end(replace(RUN, deliveries=steps), None, Random(0), aim)
