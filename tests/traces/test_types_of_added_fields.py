@@ -115,6 +115,13 @@ def test_a_field_of_any_usual_type_is_read_back_as_it_was() -> None:
             assert decode(kind, parse(text), "vote") == kind(value), (hint, text)
 
 
+def test_a_subclass_is_stored_only_if_it_equals_its_base() -> None:
+    pair = type("NamedPair", (Pair,), {})(Phase.FIRST, frozenset())
+    assert decode(Pair, encode(Pair, pair), "pair") == pair
+    with pytest.raises(UnstorableError, match="of the type Longer"):
+        encode(GraceOver, type("Longer", (GraceOver,), {})(0))
+
+
 def test_a_set_has_one_spelling_which_another_library_reads() -> None:
     texts = [encode(frozenset[int], frozenset(order)) for order in ([0, 8], [8, 0])]
     assert texts[0] == texts[1]

@@ -255,8 +255,9 @@ def _encoded(hint: object, value: object) -> Json:
 
 
 def _record(kind: type, value: object) -> Json:
-    is_exact = type(value) is kind  # A subclass would be read back as its base.
-    if not is_exact:
+    # A subclass is read back as its base, which is an equal value only if both are tuples.
+    is_equal = type(value) is kind or (issubclass(kind, tuple) and isinstance(value, kind))
+    if not is_equal:
         raise _MisfitError(value)
     encoded = {}
     for name, hint in _fields(kind).items():
