@@ -47,11 +47,18 @@ def test_certificates_stay_valid_as_the_numbers_of_these_pictures_stay_the_same(
     assert (pixels == np.asarray(image)[None]).all()
 
 
+def with_palette(image: Image.Image) -> Image.Image:
+    """Give each pixel an entry of its own; some releases of Pillow's ``quantize`` merge colours."""
+    indexed = Image.frombytes("P", image.size, bytes(range(image.width * image.height)))
+    indexed.putpalette(image.tobytes())
+    return indexed
+
+
 @pytest.mark.parametrize(
     ("image", "name"),
     [
-        (COLOURED.quantize(256), "palette.png"),
-        (COLOURED.quantize(256), "x.gif"),
+        (with_palette(COLOURED), "palette.png"),
+        (with_palette(COLOURED), "x.gif"),
         (COLOURED.convert("CMYK"), "cmyk.tif"),
         (COLOURED.convert("YCbCr"), "video.tif"),
     ],
