@@ -147,8 +147,28 @@ def test_liars_keep_to_their_evidence(readings) -> None:
     question = asked(readings=readings, case="?AAB", network="rounds", adversary_evidence=2)
     (case,) = question.instances()
     lies = {lie for run in play(question, 20) for lie in list_lies(run)}
-    assert lies
+    assert any(
+        hasattr(lie.message, "evidence") or hasattr(lie.message, "prediction") for lie in lies
+    )
     assert lies <= {one.received for one in byzantine_messages(case)}
+
+
+@pytest.mark.slow
+def test_timeouts_can_wait_for_the_added_timer_of_a_single_node(monkeypatch) -> None:
+    added = "TimeOut(-1) if state.node == 1 else None"
+    edit(monkeypatch, published, "timers", "CollectionClosed(state.view)", added)
+    notes = "        case TimeOut(-1) if not node.log.heard:\n"
+    notes += "            node.applies(Clause.TIME_OUT)\n"
+    notes += "            node.log, reason = node.log._replace(heard=True), None\n"
+    edit(monkeypatch, published, "on_timer", "    match event:\n", f"    match event:\n{notes}")
+    question = asked(readings=TIMED, case="?AAA", network="rounds", views=1, fault=SILENCE)
+    gaps = set()
+    for run in play(question, 40):
+        rounds = {one.event: one.round for one in reversed(run.deliveries)}
+        if TimeOut(-1) in rounds and TimeOut(0) in rounds:
+            gaps.add(rounds[TimeOut(0)] - rounds[TimeOut(-1)])
+    assert 0 in gaps
+    assert max(gaps) > 0
 
 
 def test_the_runs_are_seeded() -> None:

@@ -13,7 +13,7 @@ import pytest
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
-from poqi_checker.poqi_protocol.abstraction.steps import AbstractSteps
+from poqi_checker.poqi_protocol.abstraction.steps import AbstractSteps, apply_writes
 from poqi_checker.poqi_protocol.compositional.named_fields import find_named_field
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.vacuity import by_bounds
@@ -179,10 +179,18 @@ def test_a_step_passes_on_each_value_of_a_pool(write: str, monkeypatch) -> None:
 
     def list_decisions(fields) -> set[Decided]:
         steps = AbstractSteps(config, fields)
+
+        def take(state, number, event):
+            flat = state + state.log
+            found = steps.find_transition(state, steps.encode(enumerate(flat)), number, event)
+            return [
+                (apply_writes(flat, one.writes, type(state)), one.outputs) for one in found.branches
+            ]
+
         first = steps.lift(start)
-        results = [one for n in range(3) for one in steps.take(first, n, Sample(0, n))]
+        results = [one for n in range(3) for one in take(first, n, Sample(0, n))]
         for number, event in enumerate(later, 3):
-            results = [one for state, _ in results for one in steps.take(state, number, event)]
+            results = [one for state, _ in results for one in take(state, number, event)]
         return {one for _, outputs in results for one in outputs if isinstance(one, Decided)}
 
     assert len(exact := list_decisions(())) == 3
