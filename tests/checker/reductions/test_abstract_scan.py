@@ -174,3 +174,13 @@ def test_properties_and_methods_of_a_state_read_its_fields(monkeypatch) -> None:
     monkeypatch.setattr(ViewLog, "has", lambda log, name: getattr(log, name), raising=False)
     edit(monkeypatch, published, "on_preprepare", GUARD, "    if node.state.has_heard:\n")
     assert search() == (Status.HOLDS, "")
+
+
+def test_an_error_that_a_rule_catches_counts_only_against_its_own_step() -> None:
+    names = {"__name__": published.__name__}
+    run_source("def invert(n):\n    try: return 1 / n\n    except Exception: return 0", names)
+    watch = abstract_scan.RuleWatch((), (), (ZeroDivisionError,))
+    with pytest.raises(abstract_scan.UnsupportedError), watch.watching():
+        names["invert"](0)
+    with watch.watching():
+        assert names["invert"](2) == 0.5

@@ -220,6 +220,18 @@ def test_replay_lets_an_added_timer_expire_only_in_an_idle_round(monkeypatch) ->
     assert execution.states[1].sample == 1
 
 
+@pytest.mark.parametrize("views", [1, 2])
+def test_replay_lets_no_added_timer_expire_after_the_last_view(views, monkeypatch) -> None:
+    add_timer(monkeypatch, (HAS_INPUT, "node.state = node.state._replace(view=1)"))
+    run = replace(begin("rounds").run, views=views)
+    execution = Execution(run)
+    execution.perform(Delivery(1, Sample(0, 0)))
+    execution.perform(Delivery(2, Sample(0, 0)))
+    execution.perform(Delivery(1, GRACE, 1))
+    execution.advance_to(2)
+    assert (execution.why_impossible(Delivery(1, GRACE)) is None) == (views == 2)
+
+
 def test_timeouts_wait_for_an_added_timer_only_all_together(monkeypatch) -> None:
     add_timer(monkeypatch)
     execution = begin("rounds", TIMEOUTS)

@@ -6,18 +6,38 @@ import pytest
 
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
 from poqi_checker.poqi_protocol.compositional.premises import broken_premise
-from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_core.config import Config
 from poqi_core.messages.events import Received, Sample
-from poqi_core.messages.message_types import ViewChange
-from poqi_core.readings import PAPER
+from poqi_core.messages.message_types import (
+    EVIDENCE_MESSAGES,
+    BallotChange,
+    DecisionProof,
+    EvidenceCommit,
+    EvidencePrepare,
+    Proposal,
+    SignedPrediction,
+    ViewChange,
+)
+from poqi_core.node.reasons_to_ignore import Reason
+from poqi_core.node.state import initial
+from poqi_core.node.step_outputs import IgnoredEvent
+from poqi_core.readings import HARDENED, PAPER
 from poqi_core.runs.faults_and_networks import SILENCE
 from poqi_core.runs.possible_events import DepartureError, Execution
 from poqi_core.runs.run import Delivery, Run
+from poqi_core.step import step
 from poqi_traces.common_order import find_disorder
 from tests.checker.helpers.partial_answers import asked
 from tests.checker.helpers.single_searches import assert_violated, change, search
+from tests.checker.reductions.test_added_timers import (
+    GRACE,
+    HAS_INPUT,
+    IS_MARKED,
+    MARK,
+    add_timer,
+    begin,
+)
 
 pytestmark = pytest.mark.slow  # Each edit of the rules makes the checker compare the whole core.
 
@@ -53,10 +73,10 @@ def until_the_vote() -> tuple[Execution, Delivery]:
     predicted = (dict(enumerate((0, 0, 0, 1))),)
     execution = Execution(Run(Config(4, 1, samples=1), "rounds", 0, (0, 1, 2, 3), predicted, ()))
     while True:
-        step = next(execution.honest_steps())
-        if step.node == 1 and isinstance(getattr(step.event, "message", None), ViewChange):
-            return execution, step
-        execution.perform(step)
+        due = next(execution.honest_steps())
+        if due.node == 1 and isinstance(getattr(due.event, "message", None), ViewChange):
+            return execution, due
+        execution.perform(due)
 
 
 @pytest.mark.parametrize("how", TWICE)
@@ -73,6 +93,41 @@ def test_replay_refuses_a_copy_that_was_not_sent() -> None:
     execution, vote = until_the_vote()
     execution.perform(vote)
     assert "no such message" in execution.why_impossible(vote)
+
+
+@pytest.mark.parametrize("copies", [1, 2, 3, 4])
+def test_replay_keeps_the_copies_of_several_rounds_while_they_wait(copies, monkeypatch) -> None:
+    """A timer of node 1 sends a commit in each round, for which node 2 is ready after its own."""
+    resends = "if node.id == 1: node.send(Commit(1, 0, 0, 0, node.reward), only=2)"
+    add_timer(monkeypatch, (HAS_INPUT, resends, f"else: {MARK}"))
+    first = "    readings, log ="
+    change(monkeypatch, "on_commit", first, f"    if not {IS_MARKED}: return Reason.EARLY\n{first}")
+    execution = begin("rounds")
+    for number in range(1, copies + 1):
+        send = execution.perform(Delivery(1, GRACE, number)).outputs[-1]
+    execution.perform(Delivery(2, GRACE, copies + 1))
+    arrival = Delivery(2, Received(1, send.message), copies + 1)
+    for _ in range(copies):
+        execution.perform(arrival)
+    assert "no such message" in execution.why_impossible(arrival)
+
+
+def test_a_node_with_ballots_buffers_one_of_two_equal_early_messages() -> None:
+    """So a search loses no run of real nodes if a resent message replaces one that waits."""
+    config = Config(4, 1, HARDENED, samples=2, keep_early=True)
+    evidence = tuple(SignedPrediction(node, 1, 0) for node in range(4))
+    early = (
+        evidence[1],
+        Proposal(1, 1, 0, evidence, None),
+        *(vote(1, 1, 0, evidence) for vote in (EvidencePrepare, EvidenceCommit)),
+        BallotChange(1, 1, 1, None),
+        DecisionProof(1, 1, 0, evidence, 0b1110),
+    )
+    assert {type(message) for message in early} == set(EVIDENCE_MESSAGES)
+    for event in (Received(1, message) for message in early):
+        state, _ = step(config, initial(config, 0), event)
+        assert state.early == (event,)
+        assert step(config, state, event) == (state, (IgnoredEvent(Reason.DUPLICATE),))
 
 
 def test_a_round_cannot_end_before_a_copy_that_has_an_effect(monkeypatch) -> None:
@@ -98,11 +153,19 @@ def test_a_copy_that_nodes_ignore_changes_no_verdict(options, monkeypatch) -> No
 
 @in_each_search
 def test_no_deadlock_is_reported_that_the_second_copy_ends(options, monkeypatch) -> None:
+    """Two votes cannot reject the primary, but each node gets the copy of another's vote."""
+    question = asked("termination", PAPER, 6, 1, "ABB???", views=1, fault=SILENCE, **options)
+    assert_violated(question)
     vote_twice(monkeypatch)
-    question = asked("termination", PAPER, 4, 1, "AAB?", views=1, fault=SILENCE, **options)
-    found = search(question)
-    assert not isinstance(found, Run) or violates(found, question.properties[0])
-    assert found is not Status.HOLDS
+    assert search(question) in (Status.SENT_TWICE, Status.SPURIOUS)
+
+
+@pytest.mark.parametrize("kind", ["sets", "reduced"])
+def test_a_deadlock_that_outlasts_the_copies_has_them_in_its_run(kind, monkeypatch) -> None:
+    """The only objector gets no vote, so it still waits."""
+    vote_twice(monkeypatch)
+    options = {"views": 1, "fault": SILENCE, **IN_ROUNDS[kind]}
+    assert_violated(asked("termination", PAPER, 4, 1, "AAB?", **options))
 
 
 @pytest.mark.parametrize("network", ["rounds", "ordered"])
