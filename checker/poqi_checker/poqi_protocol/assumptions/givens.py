@@ -64,8 +64,8 @@ class Given(Enum):
         "a second copy of a message has no effect",
         "in rounds, and by views",
         "Watched: if a node is due two equal messages, the second is tried in each later state. "
-        "With ballots, a resent message replaces an equal one that still waits, which is not "
-        "watched.",
+        "With ballots, a resent message replaces an equal one that still waits. That is not "
+        "watched, since the buffer of a real node also keeps only one of them.",
         "`undetermined`, unless a run with both copies violates the property",
     )
     BOUNDS = (
