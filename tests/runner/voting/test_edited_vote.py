@@ -81,7 +81,7 @@ EDITS = {
         (
             running_timers,
             "round_end",
-            "protocol_of(config).timers(config, state).round_end",
+            "_end_in(protocol_of(config).timers(config, state))",
             "None",
         ),
         [-1, -1, -1],
