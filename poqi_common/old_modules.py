@@ -250,6 +250,11 @@ def forward_old_names(module: str) -> None:
     vars(sys.modules[module])["__getattr__"] = partial(_attribute, module)
 
 
+def forwards_old_names(value: object) -> bool:
+    """Return whether ``value`` is the hook that :func:`forward_old_names` gives a module."""
+    return type(value) is partial and value.func is _attribute
+
+
 def find_old_modules() -> None:
     """Install the import hook that keeps old module names importable."""
     if not any(isinstance(finder, _OldModules) for finder in sys.meta_path):

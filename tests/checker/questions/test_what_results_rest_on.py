@@ -21,6 +21,8 @@ from poqi_checker.poqi_protocol.results.check_identity import describe_code, ide
 from poqi_checker.poqi_protocol.results.code_digest import CodeDigest, is_of_user
 from poqi_checker.poqi_protocol.results.saved_cases import CaseFolder
 from poqi_checker.question import Question
+from poqi_common.old_modules import forward_old_names
+from poqi_core import history
 from poqi_core.config import Config
 from poqi_core.properties import Violation
 from poqi_core.protocols import (
@@ -385,6 +387,19 @@ def test_an_edited_choice_can_run_any_protocol(monkeypatch) -> None:
 def test_a_handler_that_no_digest_can_follow_is_named(monkeypatch) -> None:
     monkeypatch.setattr(published, "found_by_name", os.getenv, raising=False)
     assert identify_check(SMALL).outside == ["poqi_core.protocols.published.found_by_name"]
+
+
+@pytest.mark.slow
+def test_an_import_by_an_old_name_changes_no_identity(monkeypatch) -> None:
+    edit(monkeypatch, published, "_count_commit", LINE, 2 * LINE)
+    monkeypatch.setitem(vars(history), "__getattr__", None)  # So that the end restores it.
+    del history.__getattr__
+    before = identify_check(SMALL), describe_code()
+    forward_old_names(history.__name__)
+    assert history.Outcome is history.ViewOutcome
+    assert (identify_check(SMALL), describe_code()) == before
+    history.__getattr__ = functools.partial(getattr, hardened)  # A user's own hook counts.
+    assert identify_check(SMALL) != before[0]
 
 
 @pytest.mark.slow
