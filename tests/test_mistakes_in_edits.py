@@ -11,6 +11,9 @@ from poqi.command_line.errors import failure
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.question import Question, properties_named
+from poqi_common.rule_errors import blame_edit
+from poqi_core import Config, initial, step
+from poqi_core.messages.events import Sample
 from poqi_core.protocols import published
 from tests.changed_cores import run_with
 from tests.checker.helpers.check_command import report
@@ -38,6 +41,19 @@ def test_a_caller_in_python_gets_the_exception_with_its_event(workers, monkeypat
     (note,) = raised.value.__notes__
     assert re.search(r"line \d+\) when node \d gets Received\(", note)
     assert "fractions.py" not in note
+
+
+@pytest.mark.slow
+def test_the_edited_line_is_named_and_no_caller_of_the_core_after_it(monkeypatch) -> None:
+    """The checker's stand-ins can run between an edit and the shipped function that raises."""
+    names = {"__name__": "poqi_checker.stand_in", "is_in_mask": published.is_in_mask}
+    exec(compile("def forward(): is_in_mask(0, -1)", "stand_in.py", "exec"), names)
+    monkeypatch.setattr(published, "forward", names["forward"], raising=False)
+    edit(monkeypatch, published, "on_sample", "return _then", "forward(); return _then")
+    config = Config(4, 1)
+    with pytest.raises(ValueError, match="negative shift") as raised:
+        step(config, initial(config, 0), Sample(0, 0))
+    assert f"({published.on_sample.__code__.co_filename}, line " in blame_edit(raised.value)
 
 
 @pytest.mark.slow  # Checks an edited copy of the core.

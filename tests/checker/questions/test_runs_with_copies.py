@@ -202,6 +202,21 @@ def test_a_violation_of_edited_rules_is_found_first(monkeypatch, change, name, n
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("network", ["asynchronous", "rounds"])
+def test_the_runs_judge_what_honest_nodes_have_signed(monkeypatch, network: str) -> None:
+    question = asked("blame-soundness", case="AAB?", network=network, views=1)
+    shipped = CopyRuns(question)
+    shipped.play(10)
+    assert not shipped.violations
+    last = "    _prepare_if_collected(node)\n"
+    second = "    node.send(PrePrepare(node.id, label + 1, 0, node.reward, _named_sample(node)))\n"
+    edit(monkeypatch, published, "propose_if_primary", last, second + last)
+    edited = CopyRuns(question)
+    edited.play(10)
+    assert violates(edited.violations["blame-soundness"][1], *question.properties)
+
+
+@pytest.mark.slow
 def test_the_runs_come_before_the_search_of_an_edited_broadcast(monkeypatch) -> None:
     edit(monkeypatch, broadcast, "timers", "return ", "return None or ")
     order = []

@@ -389,6 +389,12 @@ def test_a_handler_that_no_digest_can_follow_is_named(monkeypatch) -> None:
     assert identify_check(SMALL).outside == ["poqi_core.protocols.published.found_by_name"]
 
 
+def test_a_closure_counts_by_which_of_its_variables_are_bound() -> None:
+    head = "def build():\n    def inner(): return a, b\n    a = b = 1\n    del {}\n    return inner"
+    one, other = (describe(f"{head.format(name)}\nhelper = build()", "helper()") for name in "ab")
+    assert one.digest != other.digest
+
+
 @pytest.mark.slow
 def test_an_import_by_an_old_name_changes_no_identity(monkeypatch) -> None:
     edit(monkeypatch, published, "_count_commit", LINE, 2 * LINE)
