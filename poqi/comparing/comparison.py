@@ -93,6 +93,20 @@ class Comparison:
         """The verdicts that differ, those on the paper's four properties first."""
         return [*self._changes_of_the_four(), *self._other_changes()]
 
+    @property
+    def undetermined(self) -> list[str]:
+        """The properties, of either question, for which a side has no verdict to compare."""
+        four = self.after.get("four_properties")
+        names = [] if four is None else _list_undetermined(self.before.get("four_properties"), four)
+        return [*names, *_list_undetermined(self.before, self.after)]
+
+    def _count_changes(self) -> str:
+        """Say how many verdicts have changed; a limit changes only the exit status."""
+        changed = sum(not _is_undetermined(one.before, one.after) for one in self.changes)
+        undetermined = len(self.undetermined)
+        rest = f", {undetermined} undetermined" if undetermined else ""
+        return f"{counted(changed, 'verdict')} changed{rest}"
+
     def _other_changes(self) -> Iterator[Change]:
         for name, before, after in _pairs(self.before, self.after):
             if read_verdict(before) != read_verdict(after):
@@ -104,8 +118,7 @@ class Comparison:
         if old is None or new is None:
             return
         for name, before, after in _pairs(old, new):
-            verdicts = {read_verdict(before), read_verdict(after)}
-            if len(verdicts) == 2 and "undetermined" not in verdicts:
+            if read_verdict(before) != read_verdict(after) and not _is_undetermined(before, after):
                 broken = new if read_verdict(after) == "violated" else old
                 options = "--samples", str(broken["samples"]), "--network", broken["network"]
                 title = f"{name} with {counted(broken['samples'], 'sample')}"
@@ -125,7 +138,7 @@ class Comparison:
         """Return the table of verdicts, what they leave open, and what limits those of yours."""
         four = self.after.get("four_properties")
         reports = [self.after] if four is None else [four, self.after]
-        lines = ["", f"{counted(len(self.changes), 'verdict')} changed"]
+        lines = ["", self._count_changes()]
         if self.fault_free is not None:
             lines += self.fault_free.as_lines()
         lines += [f"note: {note}" for note in self.notes]
@@ -207,7 +220,20 @@ def _fields(
     changes: Iterator[Change], before: JsonReport | None, after: JsonReport
 ) -> dict[str, object]:
     changed = [change.name for change in changes]
-    return {"changed": changed, "unchanged": _by_name(before), "yours": _by_name(after)}
+    return {
+        "changed": changed,
+        "undetermined": _list_undetermined(before, after),
+        "unchanged": _by_name(before),
+        "yours": _by_name(after),
+    }
+
+
+def _is_undetermined(*results: JsonResult) -> bool:
+    return "undetermined" in map(read_verdict, results)
+
+
+def _list_undetermined(before: JsonReport | None, after: JsonReport) -> list[str]:
+    return [name for name, *both in _pairs(before, after) if _is_undetermined(*both)]
 
 
 def _rows(pairs: Sequence[tuple[str, JsonResult, JsonResult]]) -> list[list[str]]:
