@@ -42,6 +42,9 @@ from poqi_common.words import first_of
 DIGESTS_FILE = "shipped_core.json"
 """The file in this package that has the digests of the shipped core."""
 
+EDITED = "edited"
+"""The word by which names and tables tell edited rules from the shipped ones."""
+
 _CORE = "poqi_core"
 _OUTCOME_FILES = (
     "protocols/outcome_from_evidence.py",
@@ -97,6 +100,19 @@ def is_run_by(edit: str, agree_on: str | None) -> bool:
 def describe_edits(edits: Sequence[str]) -> str:
     """Say that the rules are edited, and name the first places."""
     return f"the rules in poqi_core are edited ({first_of(edits, 3)})"
+
+
+def name_with_edits(name: str, is_edited: object) -> str:
+    """Return what people read for a profile or a method, such as ``paper (edited)``.
+
+    ``is_edited`` is true if the protocol runs an edit; the edits themselves will do.
+    """
+    return f"{name} ({EDITED})" if is_edited else name
+
+
+def list_edit_fields(edits: Sequence[str]) -> dict[str, list[str]]:
+    """Return the field that a JSON answer has beside the profile's name, if there are edits."""
+    return {"edited_rules": [*edits]} if edits else {}
 
 
 def have_same_rules(core: Path, other: Path) -> bool:

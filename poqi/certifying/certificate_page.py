@@ -23,6 +23,7 @@ from poqi.certifying.harm import number_of
 from poqi.certifying.remarks import remarks
 from poqi_common.words import counted
 from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.protocol_names import name_profile
 from poqi_runner.report.charts import figure_table
 from poqi_runner.report.markup import tag
 from poqi_runner.report.page import Report, ShortAnswer, section
@@ -36,7 +37,7 @@ def build_report(certificates: Certificates, reading: LoadedAnswers, vote: VoteF
     rows = []
     notes = [f"{column}: {meaning}" for column, meaning in LEGEND.items()]
     notes += [ABOUT_BOUNDS, *remarks(certificates, reading)]
-    for name, figures in certificates.methods.items():
+    for name, figures in certificates.rows.items():
         if isinstance(figures, str):
             notes.append(f"{name} is undetermined: {figures}")
             continue
@@ -64,7 +65,7 @@ def _answer_briefly(certificates: Certificates, reading: LoadedAnswers) -> Short
     profile = "hardened" if "hardened" in protocols else next(iter(protocols))
     figures = protocols[profile]
     if isinstance(figures, str):
-        return ShortAnswer("Undetermined", f"{name_protocol(profile)}: {figures}")
+        return ShortAnswer("Undetermined", f"{name_protocol(name_profile(profile))}: {figures}")
     lying = number_of(scenario.liars)
     who = f"any {lying} of {counted(scenario.outputs.nodes, 'model')}"
     if len(scenario.placements) == 1 and lying:

@@ -61,7 +61,7 @@ def format_certificates(
         _align("% of samples", COLUMNS, width),
         _align("", _BOUNDS, width),
     ]
-    for name, figures in certificates.methods.items():
+    for name, figures in certificates.rows.items():
         if isinstance(figures, str):
             lines.append(f"{name:<{width}} undetermined: {figures}")
             continue

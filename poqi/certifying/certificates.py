@@ -32,6 +32,7 @@ from poqi_core import Config
 from poqi_core.readings import profile_named
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.models.cache.order import are_positional
+from poqi_runner.protocol_names import name_profile
 from poqi_runner.reading.models import faulty_numbers
 
 Shares: TypeAlias = dict[str, float | None]
@@ -95,9 +96,15 @@ class Certificates(NamedTuple):
 
     @property
     def methods(self) -> dict[str, Certified | str]:
-        """The title of each row of the table -> its figures."""
+        """The name of each method, as in JSON -> its figures."""
         titled = {name_protocol(profile): figures for profile, figures in self.protocols.items()}
         return titled | dict(self.baselines) | dict(self.rules)
+
+    @property
+    def rows(self) -> dict[str, Certified | str]:
+        """The :attr:`methods`, under titles that say which protocols are edited."""
+        titles = {name_protocol(one): name_protocol(name_profile(one)) for one in self.protocols}
+        return {titles.get(title, title): figures for title, figures in self.methods.items()}
 
     @property
     def is_undetermined(self) -> bool:

@@ -39,6 +39,7 @@ from poqi_core.protocols.rules import most_faults
 from poqi_core.readings import Readings, profile_named
 from poqi_runner.errors import setting
 from poqi_runner.kinds.outputs import LabelledScores
+from poqi_runner.protocol_names import name_profile
 from poqi_runner.report.page import ShortAnswer
 from poqi_runner.voting.accuracy import accuracy_of_models
 from poqi_runner.voting.decisions import Gate, decide
@@ -163,7 +164,7 @@ def certified_answer(
     promise = "get the right label all the same"
     bound = ""
     if profile_named(profile).agree_on == "label":
-        promise = f"can get no label but the right one (profile {profile})"
+        promise = f"can get no label but the right one (profile {name_profile(profile)})"
         bound = "at most "
     share = percent_at_least(float(certified.mean()))
     damage = percent_at_most(float(breakable.mean()))

@@ -31,6 +31,7 @@ from poqi_core.readings import HARDENED, Readings
 from poqi_runner.agreement.export import Results, save
 from poqi_runner.errors import DataError
 from poqi_runner.kinds.outputs import LabelledScores
+from poqi_runner.protocol_names import name_profile
 from poqi_runner.report.charts import figure_table
 from poqi_runner.report.markup import tag
 from poqi_runner.report.page import Report, ShortAnswer, section
@@ -166,8 +167,9 @@ class Robustness:
 
 
 def _protocol_of(answer: Robustness) -> str:
-    changed = ", ".join(Rules(changed_readings=answer.readings).changes)
-    return f"profile hardened with f = {answer.faults}{changed and f' and {changed}'}"
+    rules = Rules(changed_readings=answer.readings)
+    profile, changed = name_profile(rules.protocol), ", ".join(rules.changes)
+    return f"profile {profile} with f = {answer.faults}{changed and f' and {changed}'}"
 
 
 def _summarize(answer: Robustness) -> str:

@@ -11,6 +11,7 @@ from poqi_common.errors import Exit
 from poqi_common.output import STANDARD_STREAM, print_answer, write_result
 from poqi_common.terminal import fitted
 from poqi_core.version import format_fields
+from poqi_runner.protocol_names import name_profile
 
 
 def print_witnesses(witnesses: list[SampleWitness], file: Path | None, *, is_json: bool) -> Exit:
@@ -21,7 +22,7 @@ def print_witnesses(witnesses: list[SampleWitness], file: Path | None, *, is_jso
     first = witnesses[0]
     lines = [f"Sample {first.sample} has the true label {first.truth}."]
     for witness in witnesses:
-        lines += ["", f"{witness.profile}: {witness.verdict}", witness.sentence]
+        lines += ["", f"{name_profile(witness.profile)}: {witness.verdict}", witness.sentence]
         if witness.verdict == "holds":
             lines.append("That is between machines, where honest votes can come too late.")
     if file is not None and trace is not None:
@@ -30,7 +31,7 @@ def print_witnesses(witnesses: list[SampleWitness], file: Path | None, *, is_jso
         if file != STANDARD_STREAM:
             lines += [
                 "",
-                f"The run under {trace.origin.profile} is in {file}. To read it:",
+                f"The run under {trace.profile_name} is in {file}. To read it:",
                 f"  {show}",
             ]
     elif file is not None:

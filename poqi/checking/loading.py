@@ -180,6 +180,11 @@ def mark_of_trust(file: Path) -> Path:
     return cache_folder() / "protocols" / sha256(bytes(file.resolve())).hexdigest()
 
 
+def list_modules_of_files() -> list[ModuleType]:
+    """Return what :func:`run_file` has left in ``sys.modules``, and no process can import."""
+    return [sys.modules[_MODULE]] if _MODULE in sys.modules else []
+
+
 def run_file(path: Path) -> dict[str, object]:
     """Execute a Python file, and return its global variables by name.
 

@@ -3,12 +3,13 @@
 :mod:`poqi.checking.scope_text` puts this into words.
 """
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from poqi_checker.poqi_protocol.conformance.explanation import is_proved_at_its_size
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
+from poqi_common.core_edits import edited_rules, name_with_edits
 
 _NO_SEARCH = QuestionResult((), 0, 0, 0, 0, None, 0.0)
 
@@ -23,11 +24,21 @@ class Scope:
     Attributes:
         profile: the name of the protocol, before the changes of its readings.
         answer: what the checker has found; by default nothing, as for random runs.
+        edits: the edits that the protocol ran; a notebook may undo them before it prints this.
     """
 
     profile: str
     question: Question
     answer: QuestionResult = _NO_SEARCH
+    edits: tuple[str, ...] = field(default=(), init=False)
+
+    def __post_init__(self) -> None:
+        vars(self).update(edits=edited_rules(self.question.readings.agree_on))
+
+    @property
+    def profile_name(self) -> str:
+        """The profile as people read it, such as ``paper`` or ``paper (edited)``."""
+        return name_with_edits(self.profile, self.edits)
 
     @property
     def examined_results(self) -> list[PropertyResult]:

@@ -30,6 +30,7 @@ from poqi_checker.poqi_protocol.adversary.simulation import (
     simulate,
 )
 from poqi_checker.random_runs import Series
+from poqi_common.core_edits import list_edit_fields
 from poqi_common.errors import CommandError
 from poqi_common.output import FileKind, check_writable
 from poqi_common.progress import StepProgress
@@ -201,6 +202,7 @@ class SimulationReport(TableReport):
             "seconds": round(self.simulated.seconds, 3),
             "notes": self.notes,
             "scope": self.describe_scope(),
+            **list_edit_fields(self.scope.edits),
         }
 
 

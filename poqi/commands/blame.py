@@ -4,7 +4,8 @@ Examples:
   poqi check -n 5 -f 1 --property agreement --trace out.itf.json
   poqi blame out.itf.json
 
-Every message is assumed to be signed by its sender.
+Every message is assumed to be signed by its sender.  If edited rules do what would count as a lie,
+nobody is convicted.
 Exit status: 0 done, 2 the file is not a recorded run.
 """
 
@@ -13,12 +14,16 @@ import json
 
 import poqi_traces
 from poqi.checking.loading import departure, load
+from poqi_common.core_edits import list_edit_fields
 from poqi_common.errors import Exit
 from poqi_common.progress import TaskProgress
 from poqi_common.terminal import print_message
+from poqi_common.words import joined
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import Message
+from poqi_core.misbehaviour import Conviction
 from poqi_core.version import format_fields
+from poqi_traces.blame import find_misfit
 from poqi_traces.itf.legacy_steps import recorded_steps
 from poqi_traces.text.names import in_own_names
 from poqi_traces.text.steps import message_in_words
@@ -52,6 +57,8 @@ def _as_json(
         "file": name,
         "property": None if trace.breach is None else trace.breach.property,
         "departure": departure(trace),
+        **list_edit_fields(trace.edited_rules),
+        "fits_rules": find_misfit(recorded_steps(trace)) is None,
         "faulty": list(trace.byzantine),
         "accused": sorted({accusation.node for accusation in accusations}),
         "proofs": [
@@ -77,9 +84,11 @@ def _as_json(
 def _as_text(trace: poqi_traces.Trace, accusations: tuple[poqi_traces.Accusation, ...]) -> str:
     nodes = sorted({accusation.node for accusation in accusations})
     lines = [_summary(trace, nodes)]
-    caveat = recorded_steps(trace).caveat
-    if caveat:
-        lines.append(caveat)
+    executed = recorded_steps(trace)
+    if executed.caveat:
+        lines.append(executed.caveat)
+    if (misfit := find_misfit(executed)) is not None:
+        lines.append(_explain_misfit(trace, misfit))
     for node in nodes:
         lines.append("")
         for accusation in accusations:
@@ -96,6 +105,13 @@ def _as_text(trace: poqi_traces.Trace, accusations: tuple[poqi_traces.Accusation
     lines += ["", *excuses] if nodes and excuses else excuses
     if nodes:
         lines += ["", "It is proof only if every message is signed, which the paper leaves open."]
+        if trace.edited_rules:
+            lines.append(
+                f"It also assumes that no honest node of {trace.profile_name} does the same.  None "
+                "does in this run; poqi check --property blame-soundness tries the others."
+            )
+    elif misfit is not None:
+        lines.append("To judge these rules, adapt poqi_core/misbehaviour.py to their roles.")
     elif trace.run.excerpt is not None and trace.run.start_sample and trace.byzantine:
         lines.append("The trace lacks the evaluation's earlier messages, which may prove a lie.")
     elif trace.breach is not None:
@@ -103,6 +119,15 @@ def _as_text(trace: poqi_traces.Trace, accusations: tuple[poqi_traces.Accusation
     if trace.origin.scope and not nodes:
         lines += ["", f"Scope: {trace.origin.scope.removeprefix('Scope: ')}"]
     return "\n".join(lines)
+
+
+def _explain_misfit(trace: poqi_traces.Trace, misfit: Conviction) -> str:
+    node, misbehaviour, messages = misfit
+    proof = joined([_describe(trace, message, node) for message in messages])
+    return (
+        f"poqi blame does not fit the rules of {trace.profile_name}.  Node {node} ran these rules, "
+        f"but its {proof} would count as a lie ({misbehaviour.name})."
+    )
 
 
 def _describe(trace: poqi_traces.Trace, message: Message, author: int) -> str:

@@ -39,6 +39,7 @@ from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyRes
 from poqi_checker.progress import Progress, SearchProgress
 from poqi_checker.question import MOST_INSTANCES, Question, TooManyInstancesError
 from poqi_checker.verdict import Verdict
+from poqi_common.core_edits import list_edit_fields
 from poqi_common.errors import CommandError, Exit
 from poqi_common.interrupt import ctrl_c_ends_searches
 from poqi_common.parallel import in_background
@@ -131,7 +132,7 @@ class PaperComparison:
             f"rounds; {SAMPLES} samples, {counted(question.labels, 'label')}"
         )
         rows = [["", *self._columns, ""]]
-        rows.append(["--profile", self.published.profile, self.repaired.profile, ""])
+        rows.append(["--profile", self.published.profile_name, self.repaired.profile_name, ""])
         pairs = zip(_list_verdicts(self.published), _list_verdicts(self.repaired), strict=True)
         for published, repaired in pairs:
             name = published.name
@@ -246,6 +247,7 @@ def _list_fields(scope: Scope) -> dict[str, object]:
     }
     return {
         "profile": scope.profile,
+        **list_edit_fields(scope.edits),
         "results": results,
         "notes": list(failure_notes(scope.question, scope.answer)),
         **list_unreached_fields(scope),

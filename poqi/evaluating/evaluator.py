@@ -26,7 +26,7 @@ from poqi_core import ConfigError
 from poqi_runner.agreement.result import Agreement
 from poqi_runner.errors import DataError
 from poqi_runner.kinds.classes import kind as classes
-from poqi_runner.kinds.classes.evaluation import needs_no_messages
+from poqi_runner.kinds.classes.evaluation import KeepsSamples, needs_no_messages
 from poqi_runner.kinds.comparison import TruthComparison
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.registry import ANSWER_KINDS
@@ -68,15 +68,17 @@ class Evaluator:
         except DataError as error:
             raise CommandError(str(error)) from None
 
-    def compare(self) -> TruthComparison[object]:
-        """Let the models vote on all samples, and show the progress."""
+    def compare(self, keep: KeepsSamples | None = None) -> TruthComparison[object]:
+        """Let the models vote on all samples, and show the progress; ``keep`` is for a table."""
         # The report shows how the files were read, so the result need not.
         reading = replace(self.reading, answers=self.reading.answers._replace(guess=""))
         try:
             if reading.has_classes and not needs_no_messages(self.rules, len(reading.sources)):
                 with StepProgress(reading.samples, "samples") as progress:
-                    return classes.compare(reading, self.rules, progress)
+                    return classes.compare(reading, self.rules, progress, keep)
             with TaskProgress("counting the votes"):
+                if reading.has_classes:  # Edited rules can need a simulation even so.
+                    return classes.compare(reading, self.rules, keep=keep)
                 return ANSWER_KINDS[reading.kind].compare(reading, self.rules)
         except ValueError as error:
             raise CommandError(str(error)) from None

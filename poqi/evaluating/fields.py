@@ -6,6 +6,7 @@ from typing import TypedDict, cast
 
 import numpy as np
 
+from poqi_common.core_edits import list_edit_fields
 from poqi_core import Config
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.protocols.rules import EARNED
@@ -97,7 +98,7 @@ def as_json(
         "bloc": vote.bloc,
         "bloc_evidence": vote.bloc_evidence and _about_bloc(vote.bloc_evidence),
         **known,
-        **({"edited_rules": vote.edited_rules} if vote.edited_rules else {}),
+        **list_edit_fields(vote.edited_rules),
     }
 
 

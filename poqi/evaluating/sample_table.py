@@ -1,6 +1,7 @@
 """An evaluation as a table with a row for each sample: ``to_frame`` and ``--per-sample``.
 
-An evaluation keeps only sums of the baselines, messages and rewards, so the table repeats its run.
+A result keeps only sums of the baselines, messages and rewards.  The command knows in advance that
+it will need more, while ``to_frame`` repeats the run.
 """
 
 from collections.abc import Iterable, Sequence
@@ -8,13 +9,18 @@ from collections.abc import Iterable, Sequence
 import numpy as np
 
 from poqi.evaluating.evaluator import Evaluator
+from poqi_common.core_edits import EDITED
 from poqi_common.errors import CommandError
 from poqi_common.output import SAMPLE_OUTCOMES
 from poqi_common.progress import StepProgress
 from poqi_runner.agreement.export import Columns
-from poqi_runner.kinds.classes.evaluation import label_by_counting, label_by_simulation
+from poqi_runner.kinds.classes.evaluation import (
+    SimulatedLabels,
+    label_by_counting,
+    label_by_simulation,
+)
+from poqi_runner.protocol_names import runs_an_edit
 from poqi_runner.simulation.run import SimulatedRun
-from poqi_runner.simulation.sample_log import SampleLog
 from poqi_runner.simulation.verdicts import judge_run
 from poqi_runner.voting.accuracy import METHODS
 from poqi_runner.voting.decisions import UNDECIDED
@@ -24,13 +30,18 @@ from poqi_runner.voting.tally import Integers
 from poqi_runner.voting.weights import Floats
 
 
-def build_sample_table(evaluator: Evaluator, vote: VoteFindings) -> Columns:
+def build_sample_table(
+    evaluator: Evaluator, vote: VoteFindings, kept: SimulatedLabels | None = None
+) -> Columns:
     """Return the table for a file: the names of the samples, and :func:`list_sample_columns`."""
-    return {SAMPLE: vote.samples or range(len(vote.labels)), **list_sample_columns(evaluator, vote)}
+    columns = list_sample_columns(evaluator, vote, kept)
+    return {SAMPLE: vote.samples or range(len(vote.labels)), **columns}
 
 
-def list_sample_columns(evaluator: Evaluator, vote: VoteFindings) -> Columns:
-    """Return the columns for the ``vote`` that the evaluator has made.
+def list_sample_columns(
+    evaluator: Evaluator, vote: VoteFindings, kept: SimulatedLabels | None = None
+) -> Columns:
+    """Return the columns for the evaluator's ``vote``; without ``kept``, its run is repeated.
 
     Raises:
         CommandError: the run cannot be repeated.
@@ -40,8 +51,7 @@ def list_sample_columns(evaluator: Evaluator, vote: VoteFindings) -> Columns:
     if run is None or run.settings is None:
         return _list_common_columns(vote, label_by_counting(evaluator.reading, vote, of_models))
     nodes = vote.nodes or range(len(vote.node_names))
-    log = None if run.settings.config.uses_evidence else SampleLog(len(nodes), len(vote.labels))
-    decided = _repeat_run(evaluator, run, of_models, log)
+    _, decided, _, log = kept or _repeat_run(evaluator, run, of_models)
     columns = _list_common_columns(vote, decided)
     for honest, labels in zip(run.honest, decided[METHODS.index("poqi")], strict=True):
         columns[f"decision_{nodes[honest.node]}"] = _name_classes(vote, labels)
@@ -53,25 +63,24 @@ def list_sample_columns(evaluator: Evaluator, vote: VoteFindings) -> Columns:
     return columns
 
 
-def _repeat_run(
-    evaluator: Evaluator, run: SimulatedRun, of_models: Floats, log: SampleLog | None
-) -> Integers:
-    """Fill the log, and return the labels of all methods; shape (methods, honest nodes, samples).
+def _repeat_run(evaluator: Evaluator, run: SimulatedRun, of_models: Floats) -> SimulatedLabels:
+    """Simulate the messages again, and keep the figures of each sample.
 
     Raises:
         CommandError: the run ends otherwise, as that of a stored evaluation can.
     """
     with StepProgress(evaluator.reading.samples, "samples for the table") as progress:
-        vote, decided, _ = label_by_simulation(
-            evaluator.reading, evaluator.rules, of_models, progress, log
+        labels = label_by_simulation(
+            evaluator.reading, evaluator.rules, of_models, progress, has_log=True
         )
-    assert vote.run is not None
-    if (vote.run.honest, vote.run.sent_by_kind) != (run.honest, run.sent_by_kind):
+    again = labels.agreement.run
+    assert again is not None
+    if (again.honest, again.sent_by_kind) != (run.honest, run.sent_by_kind):
         raise CommandError(
             "the table repeats the run, which now ends otherwise; the rules or PoQI may have "
             "changed since the evaluation, so evaluate the answers again"
         )
-    return decided
+    return labels
 
 
 def _list_common_columns(vote: VoteFindings, decided: Integers) -> dict[str, Sequence[object]]:
@@ -85,6 +94,8 @@ def _list_common_columns(vote: VoteFindings, decided: Integers) -> dict[str, Seq
     left_behind = _mark_samples(vote, judge_run(vote.run).left_behind if vote.run else ())
     columns = {name: _name_classes(vote, own) for name, own in labels.items()}
     columns.update(zip(SAMPLE_OUTCOMES, ([*vote.decided_by], given_up, left_behind), strict=True))
+    if runs_an_edit(vote.protocol, vote.edited_rules):
+        columns["rules"] = [EDITED] * len(vote.labels)
     return columns
 
 

@@ -43,6 +43,7 @@ def experiment(
     store: str | Path | None = None,
     workers: int | None = None,
     simulate: bool = False,
+    unchanged: str | Path | None = None,
     kind: str | None = None,
     classes: GivenClasses = (),
     schema: GivenSchema | None = None,
@@ -75,6 +76,8 @@ def experiment(
         store: the folder for finished runs; by default in PoQI's cache folder.
         workers: the number of processes; by default one for each core.
         simulate: as for :func:`poqi.evaluate`, in each run of a protocol.
+        unchanged: the rules on which a method such as ``unchanged:paper`` runs, to be compared with
+            your edit: a commit, or a copy of the folder ``poqi_core``; by default the last commit.
         kind: ``votes``, ``probabilities``, ``logits``, or None to infer it.
         classes: the names of the classes; empty if the answers contain them.
         schema: where things are in tables, as for :func:`poqi.agree`.
@@ -106,6 +109,7 @@ def experiment(
             store=None if store is None else Path(store),
             workers=workers,
             simulate=bool(simulate),
+            unchanged=None if unchanged is None else str(unchanged),
         )
         source_options = spell_given_source(request.source)
         _, result = conduct_experiment(request, request.load_design(), warn_at_call, source_options)

@@ -2,20 +2,22 @@
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
-from functools import partial
+from itertools import filterfalse
+from pathlib import Path
+from tempfile import TemporaryDirectory
 
 from poqi.evaluating.inputs import load_labelled_answers
 from poqi.evaluating.node_order import warnings_about_order
 from poqi.evaluating.voters import Voters
 from poqi.evaluating.votes import warnings_about_missing_votes
-from poqi.experimenting.certified import certify_design
+from poqi.experimenting.other_core import run_on_unchanged_rules
 from poqi.experimenting.request import ExperimentRequest
-from poqi.experimenting.running import run_experiment
+from poqi.experimenting.running import CoreResults, check_protocol, run_methods
+from poqi.experimenting.summary import sum_up
 from poqi.experimenting.worst_liars import advise_on_liars
 from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
 from poqi_common.resources import cores
-from poqi_core import ConfigError
 from poqi_runner.experiments.caveats import (
     decide_without_liars,
     warn_of_design,
@@ -23,8 +25,14 @@ from poqi_runner.experiments.caveats import (
     warn_of_repeated_samples,
 )
 from poqi_runner.experiments.design import Design, as_list, placements_of
-from poqi_runner.experiments.methods import Ensemble, ProtocolMethod, build_ensemble, find_protocol
+from poqi_runner.experiments.methods import (
+    Ensemble,
+    build_ensemble,
+    find_protocol,
+    is_unchanged,
+)
 from poqi_runner.experiments.result import Experiment
+from poqi_runner.experiments.schedule import draw_lies
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.models.cache.order import are_positional
 from poqi_runner.voting.rules import Rules
@@ -51,7 +59,8 @@ def conduct_experiment(
     design = design._replace(placements=place_liars(request, Voters.of(reading)))
     most_liars = max(design.placements, key=len)
     for protocol in filter(None, map(find_protocol, design.methods)):
-        _check_protocol(protocol, ensemble)
+        if not protocol.unchanged:  # The other process checks those.
+            check_protocol(protocol, ensemble)
         warnings += warnings_about_missing_votes(
             reading, protocol.readings, "use the method hardened"
         )
@@ -63,15 +72,33 @@ def conduct_experiment(
     for warning in dict.fromkeys(warnings):
         warn(warning)
     workers = request.workers or cores()
-    certify = partial(certify_design, ensemble, design, workers, warn)
     first_labels = decide_without_liars(ensemble, design)
-    result = run_experiment(
-        ensemble, design, folder=request.store, workers=workers, certify=certify
-    )
+    result = sum_up(ensemble, design, _run_on_each_core(request, ensemble, design, workers, warn))
     for warning in warn_of_memory(first_labels, decide_without_liars(ensemble, design)):
         warn(warning)
     advice = advise_on_liars(request, design, ensemble, source_options)
     return reading, replace(result, advice=advice, label_match=reading.label_match)
+
+
+def _run_on_each_core(
+    request: ExperimentRequest,
+    ensemble: Ensemble,
+    design: Design,
+    workers: int,
+    warn: Callable[[str], object],
+) -> list[CoreResults]:
+    if not any(map(is_unchanged, design.methods)):
+        return [run_methods(ensemble, design, request.store, workers, warn)]
+    with TemporaryDirectory() as scratch:
+        design = draw_lies(ensemble, design, Path(scratch))
+        yours = design._replace(methods=[*filterfalse(is_unchanged, design.methods)])
+        others = design._replace(methods=[*filter(is_unchanged, design.methods)])
+        settings = request.store, workers, warn
+        # These go first, so that a wrong commit or folder shows at once.
+        unchanged = run_on_unchanged_rules(
+            ensemble, others, *settings, named=request.unchanged, scratch=Path(scratch)
+        )
+        return [unchanged, run_methods(ensemble, yours, *settings)]
 
 
 def _depends_on_order(ensemble: Ensemble, design: Design, liars: Iterable[object]) -> bool:
@@ -98,20 +125,3 @@ def place_liars(request: ExperimentRequest, voters: Voters) -> list[tuple[int, .
         )
     liars = range(faults + 1) if request.liars is None else request.liars
     return placements_of(liars, voters.names, voters.aliases)
-
-
-def _check_protocol(method: ProtocolMethod, ensemble: Ensemble) -> None:
-    """Check before any run that these models can run a protocol.
-
-    Raises:
-        CommandError: they cannot.
-    """
-    if ensemble.outputs.is_crowd and ensemble.given_faults is None:
-        raise CommandError(
-            f"these voters are a crowd, whose f follows from the votes of each sample, but the "
-            f"nodes of {method.title} have one f; give it, such as {spell_argument('faults', 1)}"
-        )
-    try:
-        method.make_config(ensemble)
-    except ConfigError as error:
-        raise CommandError(f"the method {method.title}: {error}") from None

@@ -1,7 +1,7 @@
 """What a user asks of an experiment.  The command and the function build the same record."""
 
 import os
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import cache
 from pathlib import Path
@@ -16,9 +16,13 @@ from poqi.arguments.values import (
 from poqi.checking.loading import run_file
 from poqi.evaluating.named_functions import FileRunner, NamedFunction, parse_function
 from poqi.evaluating.source import AnswerSource
+from poqi_common.arguments import spell_argument
+from poqi_common.core_edits import name_with_edits
+from poqi_common.errors import CommandError
 from poqi_core.readings import PROFILES
 from poqi_runner.experiments.design import Design, Titled, as_list, attackers_of, methods_of
-from poqi_runner.experiments.inside import inside
+from poqi_runner.experiments.inside import UNCHANGED, inside
+from poqi_runner.experiments.methods import AnyMethod, find_protocol, is_unchanged
 
 DEFAULT_METHODS = ("hardened", "majority", "weighted_average", "median")
 DEFAULT_ATTACKS = ("random", "adaptive")
@@ -39,6 +43,8 @@ class ExperimentRequest:
         store: the folder for finished runs; None for PoQI's cache folder.
         workers: the number of processes; None for one for each core.
         simulate: True to let each node of a protocol take every step.
+        unchanged: the commit, or the copy of ``poqi_core``, for methods such as
+            ``unchanged:paper``; None for the last commit.
     """
 
     source: AnswerSource = field(default_factory=AnswerSource)
@@ -50,6 +56,7 @@ class ExperimentRequest:
     store: Path | None = None
     workers: int | None = None
     simulate: bool = False
+    unchanged: str | None = None
 
     def __post_init__(self) -> None:
         """Check the values.
@@ -74,12 +81,27 @@ class ExperimentRequest:
         load = cache(run_file)
         methods = methods_of([_load_item(item, load) for item in self.methods])
         attackers = attackers_of([_load_item(item, load) for item in self.attacks])
+        if self.unchanged is not None and not any(map(is_unchanged, methods)):
+            raise CommandError(
+                f"no method runs on the rules of {spell_argument('unchanged', self.unchanged)}; "
+                f"name one such as {UNCHANGED}paper"
+            )
+        _check_titles(methods)
         return Design(methods, attackers, placements=(), seeds=self.seeds)
 
     def list_rules_in_files(self) -> list[str | None]:
         """Return for each method ``FILE.py:NAME``, without its profile; None if it has no file."""
         named = map(_find_function, self.methods)
         return [one and f"{split_profile(one.file)[1]}:{one.name}" for one in named]
+
+
+def _check_titles(methods: Sequence[AnyMethod]) -> None:
+    """Refuse a title that another method gets too, once it is called edited."""
+    titles = {method.title for method in methods}
+    for method in methods:
+        protocol, marked = find_protocol(method), name_with_edits(method.title, True)
+        if protocol and (protocol.edits or protocol.unchanged) and marked in titles:
+            raise CommandError(f"two methods would be called {marked}; give one another title")
 
 
 def list_items(given: object) -> tuple[object, ...]:
@@ -108,7 +130,9 @@ def split_profile(file: str) -> tuple[str | None, str]:
     Both parts can have a plus sign, as ``quorum=2f+1`` has, so the file that exists decides.
     """
     splits = [(file[:at], file[at + 1 :]) for at, sign in enumerate(file) if sign == "+"]
-    splits = [split for split in splits if split[0].split(",")[0] in PROFILES]
+    splits = [
+        split for split in splits if split[0].split(",")[0].removeprefix(UNCHANGED) in PROFILES
+    ]
     for profile, path in (None, file), *splits:
         if os.path.isfile(path):  # noqa: PTH113 - It never raises.
             return profile, path

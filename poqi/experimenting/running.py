@@ -1,44 +1,84 @@
-"""The way from an experiment's design to its result, and the place where its runs are stored."""
+"""The runs of an experiment on the core of this process, and the place where they are stored."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from pathlib import Path
+from typing import NamedTuple
 
-from poqi.experimenting.certified import CertifiedColumn
+from poqi.experimenting.certified import CertifiedColumn, certify_design
 from poqi_checker.poqi_protocol.results.cache import running_code
-from poqi_common.core_edits import edited_rules
+from poqi_common.arguments import spell_argument
+from poqi_common.core_edits import EDITED, name_with_edits
+from poqi_common.errors import CommandError
 from poqi_common.fileio import cache_folder
-from poqi_runner.experiments.caveats import list_caveats
+from poqi_core import ConfigError
 from poqi_runner.experiments.design import Design
-from poqi_runner.experiments.methods import Ensemble
-from poqi_runner.experiments.result import Experiment
-from poqi_runner.experiments.rows import rows_of
+from poqi_runner.experiments.methods import AnyMethod, Ensemble, ProtocolMethod, find_protocol
 from poqi_runner.experiments.schedule import Runs, run_all
 from poqi_runner.experiments.store import RunStore
 
 
-def run_experiment(
+class CoreResults(NamedTuple):
+    """The runs and certificates of the methods that share a core.
+
+    Attributes:
+        rules: title of a method -> its :attr:`.ExperimentRow.rules`.
+        runs: under the titles of :func:`mark_edited`, which ``certified`` has too.
+    """
+
+    rules: Mapping[str, str]
+    runs: Runs
+    certified: CertifiedColumn
+
+
+def check_protocol(method: ProtocolMethod, ensemble: Ensemble) -> None:
+    """Check before any run that these models can run a protocol.
+
+    Raises:
+        CommandError: they cannot.
+    """
+    if ensemble.outputs.is_crowd and ensemble.given_faults is None:
+        raise CommandError(
+            f"these voters are a crowd, whose f follows from the votes of each sample, but the "
+            f"nodes of {method.title} have one f; give it, such as {spell_argument('faults', 1)}"
+        )
+    try:
+        method.make_config(ensemble)
+    except ConfigError as error:
+        raise CommandError(f"the method {method.title}: {error}") from None
+
+
+def run_methods(
     ensemble: Ensemble,
     design: Design,
-    *,
     folder: Path | None,
     workers: int,
-    certify: Callable[[Runs], CertifiedColumn],
-) -> Experiment:
-    """Make the runs that ``folder`` lacks, or the user's cache folder, and sum them all up.
-
-    ``certify`` returns the certified bounds.  It is called after the runs, which fail sooner.
+    warn: Callable[[str], object],
+) -> CoreResults:
+    """Make the runs that ``folder`` lacks, or the user's cache folder, and then the certificates.
 
     Raises:
         DataError: a user's code fails, or a run cannot be stored.
     """
+    rules = {method.title: _name_rules(method) for method in design.methods}
+    design = mark_edited(design, rules)
     runs = run_all(ensemble, design, open_store(ensemble, folder), workers)
-    outputs = ensemble.outputs
-    certified = certify(runs)
-    rows = tuple(rows_of(design, runs, certified.shares, outputs.names))
-    caveats = (*certified.notes, *list_caveats(ensemble, design, runs, rows))
-    return Experiment(
-        rows, outputs.names, outputs.samples, ensemble.faults, runs, caveats, edited_rules()
-    )
+    return CoreResults(rules, runs, certify_design(ensemble, design, workers, warn, runs))
+
+
+def mark_edited(design: Design, rules: Mapping[str, str]) -> Design:
+    """Return a design whose titles say which methods are edited, so that every note does."""
+    methods = [
+        method._replace(title=name_with_edits(method.title, rules[method.title] == EDITED))
+        for method in design.methods
+    ]
+    return design._replace(methods=methods)
+
+
+def _name_rules(method: AnyMethod) -> str:
+    protocol = find_protocol(method)
+    if protocol is None:
+        return ""
+    return EDITED if protocol.edits else "shipped"
 
 
 def open_store(ensemble: Ensemble, folder: Path | None) -> RunStore | None:

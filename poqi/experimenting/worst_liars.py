@@ -16,7 +16,7 @@ from poqi_core import Config
 from poqi_core.readings import profile_named
 from poqi_runner.experiments.design import Design
 from poqi_runner.experiments.enumeration import Enumeration, count_late_votes
-from poqi_runner.experiments.methods import Ensemble, InsideMethod, find_protocol
+from poqi_runner.experiments.methods import Ensemble, InsideMethod, find_protocol, is_unchanged
 from poqi_runner.experiments.premises import NoCertificateError
 from poqi_runner.formats.table import NO_HEADER
 
@@ -38,6 +38,9 @@ def advise_on_liars(
     note = "Other liars can do more harm, and change the order of the methods."
     faults = max(liars, request.faults or 0)
     profiles = _choose_profiles(design, nodes, faults)
+    # poqi certify would take the user's rules in place of the unchanged ones.
+    if any(map(is_unchanged, design.methods)):
+        profiles = []
     if source is None or not profiles:
         each = spell_either(
             command=f"name other choices of {counted(liars, 'liar')} with --liars",

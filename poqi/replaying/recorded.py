@@ -20,6 +20,7 @@ import poqi_traces
 from poqi.checking import loading
 from poqi.checking.run_text import run_as_text
 from poqi_checker.system import ModelError
+from poqi_common.core_edits import list_edit_fields
 from poqi_common.errors import CommandError, Exit
 from poqi_common.output import STANDARD_STREAM
 from poqi_common.terminal import fitted, print_message
@@ -156,6 +157,13 @@ class RecordedPoqiRun(RecordedRun):
         text = run_as_text(self.trace, everything=everything, verbose=verbose)
         return decisions + text.removesuffix("\n")
 
+    def difference(self, error: DepartureError) -> tuple[str, str]:
+        """Return the two sentences; the first says if the recorded rules were edited."""
+        where, advice = super().difference(error)
+        if self.trace.edited_rules:
+            where += f"; it is a run of {self.trace.profile_name}"
+        return where, advice
+
     def opening(self) -> str:
         """Return the violation, its cause, and for a long run a sentence on each view."""
         return run_as_text(self.trace, brief=True).removesuffix("\n")
@@ -174,6 +182,7 @@ class RecordedPoqiRun(RecordedRun):
             "nodes": None if breach is None else list(breach.nodes),
             "byzantine": list(trace.byzantine),
             "scope": trace.origin.scope,
+            **list_edit_fields(trace.edited_rules),
             "departure": loading.departure(trace),
             "steps": [step._asdict() for step in poqi_traces.story(trace)],
         }

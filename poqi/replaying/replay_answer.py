@@ -4,6 +4,7 @@ from typing import NamedTuple, TypeGuard
 
 from poqi.replaying.fate import RunFate, find_fate
 from poqi.replaying.recorded import RecordedPoqiRun, RecordedRun
+from poqi_common.core_edits import edited_rules, name_with_edits
 from poqi_common.errors import CommandError, Exit
 from poqi_common.words import counted, joined
 from poqi_core.config import ConfigError
@@ -159,7 +160,8 @@ def _ask_again(
         {**_fields(recorded, fate.departure), **asked},
         has_other_rules=difference is not None or fate.run.config != recorded.trace.run.config,
     )
-    rules = [f"profile {profile}"] if profile else []
+    edits = edited_rules(fate.run.config.readings.agree_on)
+    rules = [f"profile {name_with_edits(profile, edits)}"] if profile else []
     rules += (f"{reading}={value}" for reading, value in readings.items())
     under = f"with {joined(rules)}, " if rules else ""
     where = [] if difference is None else [recorded.difference(difference)[0]]

@@ -4,6 +4,7 @@ from pathlib import Path
 
 from poqi.checking.loading import load_any
 from poqi.replaying.replay_answer import ReplayAnswer
+from poqi_common.core_edits import list_edit_fields
 from poqi_common.errors import CommandError, Exit
 from poqi_common.progress import TaskProgress
 from poqi_common.words import counted, joined
@@ -58,6 +59,7 @@ def answer_validation(file: str, folder: Path | None, max_seconds: float) -> Rep
         "steps_checked": result.steps_checked,
         "unchecked": unchecked,
         "profile": trace.origin.profile,
+        **list_edit_fields(trace.edited_rules),
         "readings": _find_changed_readings(trace),
         "tlc_version": result.tlc_version,
         "faults": trace.run.config.faults,
@@ -82,7 +84,7 @@ def _find_changed_readings(trace: Trace) -> dict[str, str]:
 
 def _describe_basis(trace: Trace, result: Validation, unchecked: list[str]) -> list[str]:
     """Say what the verdict rests on, in a line each."""
-    run, rules = trace.run, f"profile {trace.origin.profile}"
+    run, rules = trace.run, f"profile {trace.profile_name}"
     if changed := _find_changed_readings(trace):
         rules += " with " + joined([f"{name}={value}" for name, value in changed.items()])
     lines = [f"{rules}, TLC {result.tlc_version}" if result.tlc_version else rules]

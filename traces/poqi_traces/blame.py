@@ -14,12 +14,20 @@ from typing import NamedTuple
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import Endorsement, Message, Prepare
 from poqi_core.messages.quoted_signatures import quoted
-from poqi_core.misbehaviour import MISBEHAVIOURS, Misbehaviour, convictions
+from poqi_core.misbehaviour import (
+    MISBEHAVIOURS,
+    Conviction,
+    Misbehaviour,
+    SignedMessages,
+    convictions,
+)
 from poqi_core.node.step_outputs import Send
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
-from poqi_traces.itf.legacy_steps import recorded_steps
+from poqi_traces.itf.legacy_steps import RecordedSteps, recorded_steps
 from poqi_traces.trace import Trace
+
+_SENT_NOTHING = "Node {} sent nothing, and a slow network looks the same."
 
 
 class RecordedMessage(NamedTuple):
@@ -45,10 +53,14 @@ def blame(trace: Trace) -> tuple[Accusation, ...]:
 
     The accusations convince others only if nodes sign their messages.
 
+    Nobody is accused if the proofs do not fit the rules (:func:`find_misfit`).
+
     A trace from another PoQI version can follow different rules.  If those rules make an honest
     node seem to misbehave, that kind of misbehaviour is ignored for all nodes.
     """
     executed = recorded_steps(trace)
+    if find_misfit(executed) is not None:
+        return ()
     signed = signed_messages(trace.run, executed.steps)
     found = list(convictions(trace.run.config, signed))
     if executed.departure is not None:
@@ -64,10 +76,34 @@ def blame(trace: Trace) -> tuple[Accusation, ...]:
     )
 
 
+def find_misfit(executed: RecordedSteps) -> Conviction | None:
+    """Return a proof against a node that ran the rules; it shows that no proof counts for them.
+
+    The misbehaviours know the roles of the shipped protocols, and an edit can change these.
+    """
+    run = executed.trace.run
+    if executed.departure is not None and not executed.trace.edited_rules:
+        return None  # The rules are those of an earlier release, for which blame makes allowance.
+    return accuse_running_node(run, signed_messages(run, executed.steps))
+
+
+def accuse_running_node(run: Run, signed: SignedMessages) -> Conviction | None:
+    """Return the first proof in ``signed`` against a node that ran the rules, if there is one."""
+    liars = run.faulty if run.fault.forges else ()
+    return next((one for one in convictions(run.config, signed) if one.node not in liars), None)
+
+
 def unproved(trace: Trace) -> dict[int, str]:
     """Return a mapping from each unaccused faulty node to the reason why nothing is proved."""
     run, accused = trace.run, {accusation.node for accusation in blame(trace)}
-    signed = signed_messages(run, recorded_steps(trace).steps)
+    executed = recorded_steps(trace)
+    signed = signed_messages(run, executed.steps)
+    if run.fault.forges and find_misfit(executed) is not None:
+        unjudged = "Node {} is Byzantine, but its messages cannot be judged under these rules."
+        return {
+            node: unjudged.format(node) if signed[node] else _SENT_NOTHING.format(node)
+            for node in run.faulty
+        }
     with_other_readings = [one._replace(readings={}) for one in MISBEHAVIOURS if one.readings]
     done = {
         node: misbehaviour
@@ -91,7 +127,7 @@ def _why_not_accused(run: Run, node: int, has_sent: bool, misbehaviour: Misbehav
             None if there is no such thing.
     """
     if not has_sent:
-        return f"Node {node} sent nothing, and a slow network looks the same."
+        return _SENT_NOTHING.format(node)
     if not run.fault.forges:
         return f"Node {node} was {run.fault.adjective}, and every message that it sent was honest."
     if misbehaviour is not None:

@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import replace
 
+from poqi_common.core_edits import edited_rules
 from poqi_common.words import counted
 from poqi_core.properties import IN_TRACES, Property, property_named
 from poqi_core.runs.possible_events import DepartureError, ExecutedStep
@@ -59,7 +60,8 @@ def record(
     origin = Origin(__version__, profile, _one_line(scope), _one_line(command))
     run = replace(run, allows_early_samples=False)  # The trace allows them again if it has one.
     order = Order.COMMON if is_ordered else None
-    return Trace(run, breach, origin, tuple(snapshots), own_property=own, recorded_order=order)
+    edits = edited_rules(run.config.readings.agree_on)
+    return Trace(run, breach, origin, tuple(snapshots), {}, own, order, edits)
 
 
 def replay(

@@ -18,6 +18,7 @@ from poqi_runner.experiments.methods import (
     ProtocolMethod,
     UsersMethod,
     find_protocol,
+    is_unchanged,
 )
 from poqi_runner.experiments.missing_votes import describe_outvoting
 from poqi_runner.experiments.premises import NoCertificateError, check_premises
@@ -136,8 +137,9 @@ def _describe_adaptive(ensemble: Ensemble, design: Design) -> Iterator[str]:
             "more harm, as to a rule of ranks; try them in an attack of your own."
         )
     if published := _join(filter(_is_published, design.methods)):
+        which = "these rules" if any(map(is_unchanged, design.methods)) else name_published()
         yield (
-            f"{published}: adaptive only sends wrong labels. To {name_published()}, liars who "
+            f"{published}: adaptive only sends wrong labels. To {which}, liars who "
             "equivocate or stay silent can do far more harm."
         )
     medians = (method for method in design.methods if _is_geometric_median(method))

@@ -8,7 +8,7 @@ from typing import NamedTuple
 from poqi_common.terminal import printable
 from poqi_common.words import counted, inflected
 from poqi_core.readings import PROFILES, ReadingError, with_changes
-from poqi_runner.experiments.inside import RuleInside
+from poqi_runner.experiments.inside import UNCHANGED, RuleInside
 from poqi_runner.experiments.lying import ADAPTIVE, Attacker
 from poqi_runner.experiments.methods import (
     AnyMethod,
@@ -77,7 +77,12 @@ def _method(title: str, given: object) -> AnyMethod:
     text = given.strip() if isinstance(given, str) else ""
     if (name := re.sub("[- ]", "_", text)) in BASELINES:
         return BaselineMethod(title, name)
-    if _SEPARATOR.split(text)[0] not in PROFILES:
+    if _SEPARATOR.split(text)[0].removeprefix(UNCHANGED) not in PROFILES:
+        if text.startswith(UNCHANGED):
+            raise ExperimentError(
+                f"the method {title}: {UNCHANGED} stands directly before a profile "
+                f"({', '.join(PROFILES)}), as in {UNCHANGED}paper; other methods run no protocol"
+            )
         raise ExperimentError(
             f"there is no method {given!r:.80}; name a profile ({', '.join(PROFILES)}), a baseline "
             f"({', '.join(BASELINES)}), a function as FILE.py:NAME, or a rule inside a protocol as "
@@ -88,7 +93,8 @@ def _method(title: str, given: object) -> AnyMethod:
 
 def _parse_protocol(title: str, text: str) -> ProtocolMethod:
     """Return the protocol for a profile, with any readings after it."""
-    profile, *changes = _SEPARATOR.split(text)
+    own = text.removeprefix(UNCHANGED)
+    profile, *changes = _SEPARATOR.split(own)
     values = dict(change.split("=", 1) for change in changes if "=" in change)
     if len(values) < len(changes):
         raise ExperimentError(
@@ -102,7 +108,7 @@ def _parse_protocol(title: str, text: str) -> ProtocolMethod:
         ) from None
     if readings.outcome == "median":
         raise ExperimentError(f"the method {title} decides numbers, but these answers are classes")
-    return ProtocolMethod(title, readings, profile)
+    return ProtocolMethod(title, readings, profile, "" if own == text else own)
 
 
 def _attacker(title: str, given: object) -> Attacker:

@@ -118,7 +118,7 @@ def draw(rows: Sequence[ExperimentRow], samples: int) -> "Figure":
         raise ModuleNotFoundError(NEEDS_MATPLOTLIB, name=error.name) from None
 
     attacks = list(dict.fromkeys(row.attack for row in rows))
-    methods = list(dict.fromkeys(row.method for row in rows))
+    methods = list(dict.fromkeys(row.title for row in rows))
     styles = _choose_styles(methods, are_joined=_are_numbered(rows))
     lines = ceil(len(attacks) / _PANELS_IN_A_ROW)
     columns = ceil(len(attacks) / lines)
@@ -224,7 +224,7 @@ def _draw_panel(
     margin = 0.05 * (top - bottom)
     axes.set_ylim(bottom - margin, top + margin)
     for method, style in styles.items():
-        points = [row for row in rows if row.method == method]
+        points = [row for row in rows if row.title == method]
         points.sort(key=lambda row: places[row.faulty_nodes])
         at = [places[row.faulty_nodes] + style.shift for row in points]
         bars = np.reshape([_compute_bar(row, samples) for row in points], (-1, 2))

@@ -9,6 +9,9 @@ from poqi_runner.voting.tally import Integers
 PROFILES_WITH_EVIDENCE = ("hardened", "synchronous")
 """The profiles whose nodes agree on the votes, so that any function of these can follow."""
 
+UNCHANGED = "unchanged:"
+"""What stands before the profile of a method that runs on the unchanged rules."""
+
 
 @dataclass(frozen=True)
 class RuleInside:
@@ -21,13 +24,13 @@ class RuleInside:
 def inside(profile: str, rule: Callable[[Integers], object]) -> RuleInside:
     """Put your own rule of votes inside a protocol, as a method for :func:`poqi.experiment`.
 
-    The nodes run the unchanged protocol to agree on signed votes, and each then applies the rule to
+    The nodes run the protocol as it is to agree on signed votes, and each then applies the rule to
     these.  So honest nodes decide alike, unless the rule draws lots.  Its certificate is exact, and
     is about the rule applied to one sample at a time; a rule that is seen to draw lots, or to learn
     from other samples, gets none.  In the command, write ``hardened+FILE.py:NAME``.
 
     Args:
-        profile: ``hardened`` or ``synchronous``.
+        profile: ``hardened`` or ``synchronous``, also after ``unchanged:``.
         rule: a function from class numbers of shape (models, samples), with -1 where there is no
             vote, to a class number or -1 for each sample.  It gets all samples in their order.
 
@@ -42,7 +45,11 @@ def inside(profile: str, rule: Callable[[Integers], object]) -> RuleInside:
         >>> found.rows[0].certified
         1.0
     """
-    name = profile.split(",")[0].strip() if isinstance(profile, str) else profile
+    name = (
+        profile.split(",")[0].strip().removeprefix(UNCHANGED)
+        if isinstance(profile, str)
+        else profile
+    )
     if name not in PROFILES_WITH_EVIDENCE:
         raise ExperimentError(
             f"a rule cannot run inside {profile!r:.80}; name hardened or synchronous, whose nodes "

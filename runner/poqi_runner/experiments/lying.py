@@ -12,6 +12,8 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from fractions import Fraction
 from functools import cached_property, partial
+from hashlib import sha256
+from pathlib import Path
 from typing import NamedTuple, NoReturn, TypeAlias, cast
 
 import numpy as np
@@ -53,12 +55,24 @@ AttackFunction: TypeAlias = Callable[[Floats, list[int]], object]
 """Function from all scores and the liars' numbers to what they send."""
 
 
+class DrawnLies(NamedTuple):
+    """A folder with what an attack function has sent, so that two processes get the same lies."""
+
+    folder: Path
+
+    def file_of(self, setting: "RunSetting") -> Path:
+        """Return the file with the lies of one run."""
+        return (
+            self.folder / f"{sha256(repr((setting.liars, setting.seed)).encode()).hexdigest()}.npy"
+        )
+
+
 class Attacker(NamedTuple):
     """An attack of an experiment.  With neither a class nor a function, it is ``adaptive``."""
 
     title: str
     kind: type[Attack] | None = None
-    function: AttackFunction | None = None
+    function: AttackFunction | DrawnLies | None = None
 
     @property
     def is_adaptive(self) -> bool:
@@ -194,7 +208,7 @@ class Conspiracy:
         """The lies of an attack that does not know the method."""
         kind = self._attacker.kind
         if kind is None:
-            return self._call_function()[:, np.newaxis]
+            return self.call_function()[:, np.newaxis]
         lies = zeros((len(self._liars), *self._outputs.vectors.shape), np.float64)
         if kind.deceives and kind.depends_on_rewards:
             self._record_in_protocol(self._make_attack(kind), lies)
@@ -202,7 +216,10 @@ class Conspiracy:
             self._record_alone(self._make_attack(kind), lies)
         return lies[:, :1] if (lies == lies[:, :1]).all() else lies
 
-    def _call_function(self) -> Floats:
+    def call_function(self) -> Floats:
+        """Return the lies of an attack that is a function; shape (liars, samples, classes)."""
+        if isinstance(self._attacker.function, DrawnLies):
+            return cast("Floats", np.load(self._attacker.function.file_of(self._setting)))
         function = copy_attack(self._attacker.function)
         assert function is not None
         scores = self._ensemble.scores_for_users

@@ -7,6 +7,7 @@ from typing import NamedTuple, TypeAlias
 
 import numpy as np
 
+from poqi_common.core_edits import edited_rules
 from poqi_core import Config
 from poqi_core.readings import Readings
 from poqi_runner.arrays import row_slices, zeros
@@ -74,11 +75,22 @@ def build_ensemble(outputs: LabelledScores, faults: int | None) -> Ensemble:
 
 
 class ProtocolMethod(NamedTuple):
-    """A protocol; its ``readings`` may differ from those of its ``profile``."""
+    """A protocol; its ``readings`` may differ from those of its ``profile``.
+
+    Attributes:
+        unchanged: if it runs on the unchanged rules, the profile and readings as the user has
+            written them; those rules may give them another meaning.  Otherwise empty.
+    """
 
     title: str
     readings: Readings
     profile: str
+    unchanged: str = ""
+
+    @property
+    def edits(self) -> tuple[str, ...]:
+        """The edits of the core that this protocol runs."""
+        return edited_rules(self.readings.agree_on)
 
     def make_rules(self, ensemble: Ensemble, liars: tuple[int, ...] = ()) -> Rules:
         """Return the rules with which ``poqi evaluate`` would run this protocol."""
@@ -182,3 +194,9 @@ def find_protocol(method: AnyMethod) -> ProtocolMethod | None:
     if isinstance(method, InsideMethod):
         return method.protocol
     return method if isinstance(method, ProtocolMethod) else None
+
+
+def is_unchanged(method: AnyMethod) -> bool:
+    """Return whether a method runs on the unchanged rules, and not on those of this process."""
+    protocol = find_protocol(method)
+    return protocol is not None and bool(protocol.unchanged)

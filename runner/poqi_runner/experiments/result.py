@@ -60,7 +60,8 @@ class Experiment:
 
         Its columns are ``method``, ``attack``, ``liars``, ``accuracy``, ``low``, ``high``,
         ``varies``, ``differ``, ``certified``, ``difference``, ``p_value``, ``seeds``,
-        ``faulty_nodes`` and ``assumption``.  ``docs/guide/experiments.md`` explains them.
+        ``faulty_nodes``, ``assumption`` and ``rules``.  ``docs/guide/experiments.md`` explains
+        them.
 
         Args:
             package: ``pandas`` or ``polars``.
@@ -130,7 +131,7 @@ class Experiment:
         ]
         if any(row.p_value is not None for row in self.rows):
             notes.append(
-                f"p: exact paired test against {self.rows[0].method}, over the samples; not "
+                f"p: exact paired test against {self.rows[0].title}, over the samples; not "
                 "corrected for the number of tests."
             )
         if self.label_match:

@@ -5,6 +5,7 @@ from itertools import product
 from statistics import mean
 from typing import NamedTuple, TypeAlias
 
+from poqi_common.core_edits import EDITED, name_with_edits
 from poqi_common.words import joined
 from poqi_runner.experiments.design import Design, one_line
 from poqi_runner.experiments.measurement import Measurement
@@ -37,6 +38,7 @@ class ExperimentRow(NamedTuple):
         seeds: the number of runs.
         faulty_nodes: the names of the liars, with commas between them.
         assumption: what the method's certificate needs; empty if it needs nothing but these liars.
+        rules: ``shipped`` or ``edited``: what the method's protocol runs; empty if it has none.
     """
 
     method: str
@@ -53,6 +55,12 @@ class ExperimentRow(NamedTuple):
     seeds: int
     faulty_nodes: str
     assumption: str = ""
+    rules: str = ""
+
+    @property
+    def title(self) -> str:
+        """The method as tables and figures name it, such as ``paper (edited)``."""
+        return name_with_edits(self.method, self.rules == EDITED)
 
 
 def rows_of(
@@ -106,7 +114,7 @@ def state_assumptions(rows: Sequence[ExperimentRow]) -> list[str]:
     titles: dict[str, dict[str, None]] = {}
     for row in rows:
         if row.assumption:
-            titles.setdefault(row.assumption, {})[row.method] = None
+            titles.setdefault(row.assumption, {})[row.title] = None
     return [f"{joined([*own])}: certified only if {what}." for what, own in titles.items()]
 
 

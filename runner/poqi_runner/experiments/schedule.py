@@ -3,12 +3,16 @@
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import closing
 from itertools import product
+from pathlib import Path
 from typing import NamedTuple, TypeAlias
+
+import numpy as np
 
 from poqi_common.parallel import in_processes
 from poqi_common.progress import StepProgress
+from poqi_runner.errors import writing
 from poqi_runner.experiments.design import Design
-from poqi_runner.experiments.lying import Attacker, RunSetting
+from poqi_runner.experiments.lying import Attacker, Conspiracy, DrawnLies, RunSetting
 from poqi_runner.experiments.measurement import Measurement, measure
 from poqi_runner.experiments.methods import AnyMethod, Ensemble, ProtocolMethod
 from poqi_runner.experiments.store import RunStore, has_users_code
@@ -93,6 +97,27 @@ def run_all(
         ]
         for attacker, liars, method in product(design.attackers, design.placements, design.methods)
     }
+
+
+def draw_lies(ensemble: Ensemble, design: Design, folder: Path) -> Design:
+    """Call each attack function for all its runs; return the design with their lies in its place.
+
+    Raises:
+        DataError: a function fails, or its lies cannot be written to ``folder``.
+    """
+    attackers = [*design.attackers]
+    for number, attacker in enumerate(design.attackers):
+        if attacker.function is None:
+            continue
+        drawn = DrawnLies(folder / f"lies-{number}")
+        attackers[number] = attacker._replace(function=drawn)
+        for liars in filter(None, design.placements):
+            for setting in _settings(design, attacker, liars):
+                lies = Conspiracy(ensemble, setting).call_function()
+                with writing(drawn.folder):
+                    drawn.folder.mkdir(exist_ok=True)
+                    np.save(drawn.file_of(setting), lies)
+    return design._replace(attackers=attackers)
 
 
 def _all_settings(design: Design) -> Iterator[RunSetting]:

@@ -40,7 +40,7 @@ def as_text(rows: Sequence[ExperimentRow]) -> str:
     head, *figures = _format_figures(rows)
     widths = [max(map(len, column)) + 2 for column in zip(head, *figures, strict=True)]
     room = columns() - sum(widths)
-    titles = [f"  {row.method}" for row in rows]
+    titles = [f"  {row.title}" for row in rows]
     width = max(len(title) for title in ["method", *titles] if len(title) <= max(room, 6))
 
     def format_line(title: str, cells: Sequence[str]) -> str:
@@ -113,7 +113,7 @@ def _list_latex_lines(
         yield r"\midrule"
         yield from span(heading, r"\itshape ")
         for place in places:
-            title = rows[place].method
+            title = rows[place].title
             if len(title) > _TITLE_ON_PAGE:
                 yield from span(title, "")
                 title = ""
@@ -138,7 +138,7 @@ def _table(rows: Sequence[ExperimentRow], form: str, escaped: Callable[[str], st
     lines = [["attack", "liars", "method", *head]]
     for row, cells in zip(rows, figures, strict=True):
         liars = f"{row.liars}: {row.faulty_nodes}" if row.liars else "0"
-        lines.append([row.attack, liars, row.method, *cells])
+        lines.append([row.attack, liars, row.title, *cells])
     alignment = ["left"] * 3 + ["right"] * len(head)
     head, *lines = [list(map(escaped, line)) for line in lines]
     return str(tabulate(lines, head, form, disable_numparse=True, colalign=alignment))

@@ -6,6 +6,7 @@ from itertools import product
 from statistics import mean, stdev
 from typing import NamedTuple
 
+from poqi_common.core_edits import name_with_edits
 from poqi_common.fitted_tables import Rows, fitted_table, split_columns
 from poqi_common.terminal import printable
 from poqi_common.words import counted, joined, percent
@@ -141,23 +142,23 @@ def _protocols(design: Design) -> list[ProtocolMethod]:
 def _rows(design: Design) -> list[_Row]:
     """Return the rows in the paper's order.  Its figures for PoQI go with the first variant."""
     rules = [method.title for method in design.methods if not isinstance(method, ProtocolMethod)]
-    first, *others = (protocol.title for protocol in _protocols(design))
+    first, *others = _protocols(design)
     return [
         *(_Row(title, title, title) for title in rules),
-        _Row("PoQI", first, AS_PUBLISHED),
-        *(_Row(f"PoQI, {_profile(variant)}", variant) for variant in others),
+        _Row(name_with_edits("PoQI", first.edits), first.title, AS_PUBLISHED),
+        *(_Row(f"PoQI, {_profile(variant)}", variant.title) for variant in others),
     ]
 
 
-def _profile(variant: str) -> str:
-    return f"profile {variant.removeprefix('PoQI, ')}"
+def _profile(variant: ProtocolMethod) -> str:
+    return f"profile {name_with_edits(variant.title.removeprefix('PoQI, '), variant.edits)}"
 
 
 def _notes(
     results: Sequence[DataSetResult], published: Collection[str], *, every_attack: bool
 ) -> Iterator[str]:
     protocols = _protocols(results[0].design)
-    profile = _profile(protocols[0].title)
+    profile = _profile(protocols[0])
     yield f"PoQI here is the {profile}.  An undecided sample counts as wrong."
     for result in results:
         source, name = result.source, f"{result.title[0].upper()}{result.title[1:]}"
@@ -212,7 +213,8 @@ def _explain_mark(result: DataSetResult) -> Iterator[str]:
     most = max(result.design.placements, key=len)
     rows = [row for row in _rows(result.design) if result.exceeds_faults(row, most)]
     if rows:
-        limits = "; ".join(f"{result.faults(row)} for the {_profile(row.method)}" for row in rows)
+        names = {protocol.title: _profile(protocol) for protocol in _protocols(result.design)}
+        limits = "; ".join(f"{result.faults(row)} for the {names[row.method]}" for row in rows)
         yield f"{_BEYOND_F} marks more liars than f.  On {result.title}, f is {limits}."
 
 
@@ -247,7 +249,11 @@ def _table_i(
         if published and key in TABLE_I:
             theirs = dict(zip(DATA_SETS, TABLE_I[key], strict=True))
             figures = (theirs.get(data_set) for data_set, _ in columns)
-            yield [title, "published", *("-" if one is None else f"{one:.2f}" for one in figures)]
+            yield [
+                _as_published(title, key),
+                "published",
+                *("-" if one is None else f"{one:.2f}" for one in figures),
+            ]
         if {*here} != {"-"}:
             yield [title, "here", *here]
 
@@ -261,6 +267,11 @@ def _table_i(
         here = ["-" if result is None else _accuracy(result.runs(row)) for _, result in columns]
         lines += lines_of(row.title, row.published, here)
     return _Table("Table I: accuracy in %, all nodes honest", lines, 2)
+
+
+def _as_published(title: str, key: str) -> str:
+    """Return the title of a row with the paper's figures, which no edit changes."""
+    return "PoQI" if key == AS_PUBLISHED else title
 
 
 def _accuracy_of_networks(result: DataSetResult) -> dict[str, str]:
@@ -285,7 +296,8 @@ def _tables_ii(
                 if (len(NETWORKS), len(faulty)) == (nodes, liars) and row.published in block:
                     printed = (f"{figure:.2f}" for figure in block[row.published])
                     cells = _by_node(printed, nodes, faulty)
-                    lines.append([row.title, "published", DATA_SETS[data_set], *cells])
+                    title = _as_published(row.title, row.published)
+                    lines.append([title, "published", DATA_SETS[data_set], *cells])
             for result, faulty in runs:
                 if (len(result.nodes), len(faulty)) == (nodes, liars):
                     cells = _by_node(_format_nodes(result.runs(row, faulty)), nodes, faulty)

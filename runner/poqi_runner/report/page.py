@@ -110,6 +110,10 @@ class Report(NamedTuple):
 
     def text(self) -> str:
         """Return the three answers and the accuracies, for a terminal."""
+        return "\n\n".join(filter(None, [self.format_answers(), self.format_accuracies()]))
+
+    def format_answers(self) -> str:
+        """Return the first part of :meth:`text`."""
         lines = [f"{self.title}: {', '.join(self.facts)}"]
         for question, answer in zip(_QUESTIONS, self._answers(), strict=True):
             headline, sentence = plain(answer.headline), plain(answer.sentence)
@@ -117,16 +121,15 @@ class Report(NamedTuple):
             lines.append(f"{answer.question or question} {said}")
         lines += ["  ".join(map(plain, self.alert))] if self.alert else []
         lines += [" ".join(self.doubts)] if self.doubts else []
-        if self.accuracies is not None:
-            title, caption, bars, *verdicts = self.accuracies
-            rows = [[f"  {bar.name}", f"{bar.figure:>8}", _remarks(bar)] for bar in bars]
-            lines += [
-                "",
-                f"{title}. {caption}",
-                fitted_table(rows),
-                *filter(None, verdicts),
-            ]
         return "\n".join(lines)
+
+    def format_accuracies(self) -> str:
+        """Return the second part of :meth:`text`; empty if there are no accuracies."""
+        if self.accuracies is None:
+            return ""
+        title, caption, bars, *verdicts = self.accuracies
+        rows = [[f"  {bar.name}", f"{bar.figure:>8}", _remarks(bar)] for bar in bars]
+        return "\n".join([f"{title}. {caption}", fitted_table(rows), *filter(None, verdicts)])
 
     def fragment(self) -> str:
         """Return the report for a notebook: one element, with a style that applies only to it."""

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 
 from poqi_common.words import counted, percent
-from poqi_runner.protocol_names import name_published
+from poqi_runner.protocol_names import name_poqi, name_profile, name_published
 from poqi_runner.report.charts import Bar, Curve, bar_chart, curve_chart
 from poqi_runner.report.crashes import describe_stop
 from poqi_runner.report.markup import LONGEST_NAME, Markup, named, shortened, tag, titled
@@ -41,7 +41,8 @@ def run_report(findings: VoteFindings, *, has_samples: bool) -> RunReport | None
 
 def _protocol(findings: VoteFindings, settings: RunSettings) -> ShortAnswer:
     config = settings.config
-    profile, _, changes = findings.protocol.partition(" ")
+    profile = name_profile(findings.protocol, findings.edited_rules)
+    changes = findings.protocol.partition(" ")[2]
     published = name_published(findings.edited_rules).capitalize()
     kind = "A repaired protocol" if config.uses_evidence else published
     quorum = "" if config.has_broadcast else f", quorum {config.quorum}"
@@ -112,7 +113,7 @@ def _accuracy(findings: VoteFindings, accuracy: Accuracy) -> Markup:
 
     assert findings.truth is not None
     shares = dict(accuracy.of_all)
-    bars = [bar("PoQI", shares.pop("poqi"), "agreed")]
+    bars = [bar(name_poqi(findings.protocol, findings.edited_rules), shares.pop("poqi"), "agreed")]
     bars += [bar(method.replace("_", " "), share) for method, share in shares.items()]
     caption = (
         f"Share of the {counted(int((findings.truth >= 0).sum()), 'sample')} with a true label "

@@ -9,7 +9,7 @@ from numpy.typing import NDArray
 
 from poqi_common.words import counted, percent, percent_at_least
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_runner.protocol_names import is_as_published, name_published
+from poqi_runner.protocol_names import is_as_published, name_protocol, name_published
 from poqi_runner.report.cards import card_grid
 from poqi_runner.report.charts import Bar, bar_chart, matrix_chart
 from poqi_runner.report.examples import (
@@ -249,7 +249,7 @@ def _facts(findings: VoteFindings, dissent: Dissent) -> Iterator[str]:
     if findings.unreadable:
         yield f"{counted(findings.unreadable, 'text')} without a clear answer"
     if findings.protocol:
-        yield f"profile {findings.protocol}"
+        yield f"profile {name_protocol(findings.protocol, findings.edited_rules)}"
     if findings.evidence is None:
         yield f"decided by {name_published(findings.edited_rules)}"
     else:

@@ -24,7 +24,7 @@ from poqi_core.messages.prediction import Label, Prediction, Softmax, label_of
 from poqi_core.misbehaviour import Misbehaviour, SignedMessages, convictions
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Delivery
-from poqi_traces.blame import signed_messages, signed_statements
+from poqi_traces.blame import accuse_running_node, signed_messages, signed_statements
 from poqi_traces.counterfactuals.trials import Trials
 from poqi_traces.shrinking.plans import is_lie
 from poqi_traces.shrinking.renaming import Renaming, labels_in
@@ -77,6 +77,8 @@ class LieTests:
     def proved(self, node: int) -> Lie | None:
         """Return the clearest needed lie that the signatures of ``node`` prove, if there is one."""
         signed = signed_messages(self._run, tuple(self._steps))
+        if accuse_running_node(self._run, signed) is not None:
+            return None  # The rules themselves do what counts as a lie in the shipped ones.
         config = self._run.config
         for _, misbehaviour, _ in (one for one in convictions(config, signed) if one.node == node):
             left = dict(signed[node])

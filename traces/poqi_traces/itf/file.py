@@ -122,6 +122,7 @@ class Header(NamedTuple):
     loop: Loop | None = None
     excerpt: ExcerptSamples | None = None
     order: Order | None = None
+    edited_rules: tuple[str, ...] = ()
 
 
 def is_too_large(run: Run) -> bool:
@@ -212,6 +213,7 @@ def _header_of(trace: Trace) -> Header:
         excerpt=run.excerpt and ExcerptSamples(run.start_sample, run.excerpt.sample),
         promise=None if trace.own_property is None else as_line(trace.own_property.meaning),
         order=trace.recorded_order,
+        edited_rules=trace.edited_rules,
     )
 
 
@@ -302,7 +304,9 @@ def from_text(text: str) -> Trace:
     if header.violated is not None and header.promise is not None:
         own = stored_property(header.violated.property, header.promise)
     run = replace(_with_start(run, header, snapshots[0].nodes), deliveries=deliveries)
-    return Trace(run, header.violated, origin, snapshots, unknown, own, header.order)
+    return Trace(
+        run, header.violated, origin, snapshots, unknown, own, header.order, header.edited_rules
+    )
 
 
 def _with_start(run: Run, header: Header, states: Mapping[int, NodeState]) -> Run:

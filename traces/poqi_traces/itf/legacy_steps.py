@@ -25,9 +25,10 @@ class RecordedSteps(NamedTuple):
             return ""
         step, reason = self.departure.step, self.departure.reason
         since = f" from step {step} on" if step else ""
-        return (
-            f"This is what the file says.  This version of PoQI acts differently{since}: {reason}."
-        )
+        who = "This version of PoQI acts"
+        if self.trace.edited_rules:
+            who = f"It is a run of {self.trace.profile_name}, and your rules act"
+        return f"This is what the file says.  {who} differently{since}: {reason}."
 
 
 def recorded_steps(trace: Trace) -> RecordedSteps:

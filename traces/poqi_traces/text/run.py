@@ -10,7 +10,7 @@ import textwrap
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
-from poqi_common.words import briefly, counted
+from poqi_common.words import briefly, counted, first_of
 from poqi_core.history import Record
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.readings import PAPER, PROFILES
@@ -35,7 +35,14 @@ from poqi_traces.text.steps import (
     summary,
 )
 from poqi_traces.text.titles import headline
-from poqi_traces.text.words import letter, node_names, pattern, rewards_in_words, time_in_words
+from poqi_traces.text.words import (
+    letter,
+    losses_in_words,
+    node_names,
+    pattern,
+    rewards_in_words,
+    time_in_words,
+)
 from poqi_traces.trace import Trace
 
 _NUMBER = re.compile(r"-?\d+")
@@ -127,9 +134,10 @@ def run_settings(trace: Trace) -> dict[str, str]:
         + f"   (one letter per node, from node 0; {_signs(run)})",
         **legend(run),
         "start": _start(run),
-        "network": f"{_network(run)}, from view {run.start_view}{_bounds(trace)}",
+        "network": f"{_network(trace)}, from view {run.start_view}{_bounds(trace)}",
         "order": _ORDERS.get(trace.order, ""),
         "readings": _readings(trace),
+        "edits": first_of(trace.edited_rules, 3),
         COMMAND: trace.origin.command,
         "recorded by": trace.origin.version and f"poqi {trace.origin.version}",
     }
@@ -171,11 +179,15 @@ def name_network(run: Run) -> str:
     return run.network + " (only the network of the replay)" * is_of_replay
 
 
-def _network(run: Run) -> str:
+def _network(trace: Trace) -> str:
+    run = trace.run
     if run.network != "lossy":
         return name_network(run)
     partition = "" if run.partition is None else f", partition {run.partition.text()}"
-    return f"lossy (at most {counted(run.losses, 'message')} lost{partition})"
+    losses = losses_in_words(
+        run.losses, has_timers=run.config.has_timers or bool(trace.edited_rules)
+    )
+    return f"lossy ({losses}{partition})"
 
 
 def _bounds(trace: Trace) -> str:
@@ -202,7 +214,7 @@ def _readings(trace: Trace) -> str:
         for name in trace.unknown_settings
         if name not in NOT_READINGS
     ]
-    return f"profile {trace.origin.profile}" + (f", but {', '.join(changed)}" if changed else "")
+    return f"profile {trace.profile_name}" + (f", but {', '.join(changed)}" if changed else "")
 
 
 ROWS = 24
@@ -291,9 +303,10 @@ def show(
     outcome, why, views = opening(trace, executed.steps, steps, cause_of(executed))
     head = list(_opening_lines(trace, outcome, why, views, executed.caveat, style))
     if brief:
-        if views and len(head) >= ROWS:
+        rules = [f"This is the profile {trace.profile_name}."] if trace.edited_rules else []
+        if views and len(head) + len(rules) >= ROWS:
             head += ["", *_opening_lines(trace, outcome, why, [], "", style)]
-        return "\n".join(head) + "\n"
+        return "\n".join([*head, *rules]) + "\n"
     shown = [step for step in steps if step.needed or everything]
     blocks = [
         [*head, *([""] if outcome or executed.caveat else []), *_settings(trace, style)],

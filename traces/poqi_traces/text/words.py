@@ -10,7 +10,7 @@ from collections.abc import Collection, Mapping, Sequence
 from decimal import Context
 from fractions import Fraction
 
-from poqi_common.words import briefly, joined
+from poqi_common.words import briefly, counted, joined
 from poqi_core.messages.message_limits import LARGEST_LABEL
 from poqi_core.messages.message_types import (
     Evidence,
@@ -25,6 +25,14 @@ from poqi_core.messages.prediction import (
 )
 from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
 from poqi_core.runs.run import Run
+
+
+def losses_in_words(losses: int, *, has_timers: bool) -> str:
+    """Return the bound of a lossy network, in which an early timer takes the place of a loss."""
+    bound = f"at most {counted(losses, 'message')} lost"
+    if not (losses and has_timers):
+        return bound
+    return f"{bound} or {'timer' if losses == 1 else 'timers'} expiring early"
 
 
 def node_names(nodes: Collection[int]) -> str:

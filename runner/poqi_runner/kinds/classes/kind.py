@@ -20,6 +20,7 @@ from poqi_runner.kinds.checks import (
 from poqi_runner.kinds.classes.decisions import warnings_about_decisions
 from poqi_runner.kinds.classes.encoding import Encoded, encoded
 from poqi_runner.kinds.classes.evaluation import (
+    KeepsSamples,
     evaluate_by_counting,
     evaluate_by_simulation,
     needs_no_messages,
@@ -107,17 +108,21 @@ def vote(reading: LoadedAnswers, rules: Rules) -> Agreement:
 
 
 def compare(
-    reading: LoadedAnswers, rules: Rules, progress: Callable[[int], object] = lambda done: None
+    reading: LoadedAnswers,
+    rules: Rules,
+    progress: Callable[[int], object] = lambda done: None,
+    keep: KeepsSamples | None = None,
 ) -> TruthComparison[Agreement]:
     """Vote, and put the figures into the result's ``accuracy``, with those of simpler rules.
 
-    If messages are simulated, ``progress`` gets the number of finished samples.
+    If messages are simulated, ``progress`` gets the number of finished samples, and ``keep`` their
+    labels.
     """
     is_counted = needs_no_messages(rules, len(reading.sources))
     result = evaluate_by_counting(reading, rules) if is_counted else None
     # Edited rules can let honest nodes differ, and only a simulation has an accuracy for each.
     if result is None or (result.run is not None and not result.run.has_one_history):
-        result = evaluate_by_simulation(reading, rules, progress)
+        result = evaluate_by_simulation(reading, rules, progress, keep)
     warnings = warnings_about_models(reading)
     if MIXED_NUMBERINGS in result.caveats:  # The report of a simulation prints no caveats.
         warnings += (MIXED_NUMBERINGS,)

@@ -1,0 +1,169 @@
+"""Methods that run on the unchanged rules.  A process has one core, so they get a second one.
+
+Only ``poqi_core`` differs there: the answers, the attacks and the simulation are this process's.
+"""
+
+import os
+import pickle
+import subprocess
+import sys
+from collections.abc import Callable, Sequence
+from functools import partial
+from pathlib import Path
+from typing import NamedTuple, cast
+
+from poqi.checking.loading import list_modules_of_files
+from poqi.comparing.unchanged_rules import (
+    CORE,
+    describe_unfit_core,
+    extract_unchanged_core,
+    name_unchanged_rules,
+)
+from poqi.experimenting.running import CoreResults, check_protocol, run_methods
+from poqi_common.arguments import spell_argument
+from poqi_common.core_edits import edited_rules, have_same_rules
+from poqi_common.errors import IN_COMMAND, CommandError, Exit
+from poqi_common.progress import environment_of_part
+from poqi_common.words import first_of
+from poqi_core.version import __version__
+from poqi_runner.errors import DataError, writing
+from poqi_runner.experiments.design import Design, Titled, methods_of
+from poqi_runner.experiments.inside import RuleInside
+from poqi_runner.experiments.methods import (
+    AnyMethod,
+    Ensemble,
+    InsideMethod,
+    ProtocolMethod,
+    find_protocol,
+)
+
+_WORKER = Path(__file__).with_name("other_core_worker.py")
+
+
+class _Job(NamedTuple):
+    """What the second process gets; nothing in it is an object of the first one's core.
+
+    Attributes:
+        design: without its ``methods``.
+        origin: where that core is from.
+        is_as_users: True if its files are the user's.  They are then of use only if the user has
+            edited the rules in memory, or not at all.
+    """
+
+    ensemble: Ensemble
+    design: Design
+    methods: Sequence[Titled]
+    store: Path | None
+    workers: int
+    is_in_command: bool
+    origin: str
+    is_as_users: bool
+
+
+def run_on_unchanged_rules(
+    ensemble: Ensemble,
+    design: Design,
+    store: Path | None,
+    workers: int,
+    warn: Callable[[str], object],
+    *,
+    named: str | None,
+    scratch: Path,
+) -> CoreResults:
+    """Do what :func:`.run_methods` does, on the commit or folder that is ``named``.
+
+    Both processes exchange files in the folder ``scratch``.
+
+    Raises:
+        CommandError: there are no such rules, or this release cannot run them.
+        DataError: a user's code fails, or a run cannot be stored.
+    """
+    with extract_unchanged_core(named) as folder:
+        core, origin = folder / CORE.name, name_unchanged_rules(named)
+        is_as_users = have_same_rules(core, CORE)
+        methods = [*map(_as_written, design.methods)]
+        design = design._replace(methods=())
+        job = _Job(ensemble, design, methods, store, workers, IN_COMMAND.get(), origin, is_as_users)
+        _write_job(job, scratch / "job")
+        outcome = _call_worker(folder, scratch / "job", scratch / "outcome")
+        if isinstance(outcome, str):
+            raise CommandError(
+                f"{describe_unfit_core(origin, core, outcome)}; give {spell_argument('unchanged')} "
+                f"a commit or a copy of poqi_core from PoQI {__version__}"
+            )
+    if isinstance(outcome, Exception):
+        raise outcome
+    results, warnings = cast("tuple[CoreResults, list[str]]", outcome)
+    for warning in warnings:
+        warn(warning)
+    notes = [f"unchanged: the rules of {origin}.", *results.certified.notes]
+    return results._replace(certified=results.certified._replace(notes=notes))
+
+
+def _as_written(method: AnyMethod) -> Titled:
+    if isinstance(method, InsideMethod):
+        return Titled(method.title, RuleInside(method.protocol.unchanged, method.function))
+    assert isinstance(method, ProtocolMethod)
+    return Titled(method.title, method.unchanged)
+
+
+def _write_job(job: _Job, file: Path) -> None:
+    """Write the job with the code of the user's functions, which the other process cannot import.
+
+    Raises:
+        DataError: a function or an attack cannot be copied, or the file cannot be written.
+    """
+    import cloudpickle  # Lazy import: only these methods need it.
+
+    modules = list_modules_of_files()
+    for module in modules:
+        cloudpickle.register_pickle_by_value(module)
+    try:
+        with writing(file), file.open("wb") as stream:
+            cloudpickle.dump(partial(_serve, job), stream)
+    except (pickle.PicklingError, TypeError) as error:
+        raise DataError(
+            f"the unchanged rules run in another process, to which your rule or attack cannot be "
+            f"sent ({error}); let it open files and connections when it is called"
+        ) from None
+    finally:
+        for module in modules:
+            cloudpickle.unregister_pickle_by_value(module)
+
+
+def _call_worker(folder: Path, job: Path, outcome: Path) -> object:
+    """Return the result of :func:`_serve`, or the text of an exception that it did not expect."""
+    path = [str(folder), *(str(Path(entry).absolute()) for entry in sys.path)]
+    environment = {**environment_of_part(), "PYTHONPATH": os.pathsep.join(path)}
+    # With -P, Python imports nothing from beside the worker's file.
+    command = [sys.executable, "-P", str(_WORKER), str(job), str(outcome)]
+    with subprocess.Popen(command, env=environment, stdin=subprocess.PIPE) as worker:
+        status = worker.wait()  # The worker ends when its input is closed, as after Ctrl-C.
+    if status == Exit.INTERRUPTED:
+        raise KeyboardInterrupt
+    if status:
+        raise CommandError(
+            "the process for the unchanged rules was killed, perhaps for lack of memory; lower "
+            f"{spell_argument('workers')} to use less",
+            Exit.FAILED,
+        )
+    return pickle.loads(outcome.read_bytes())
+
+
+def _serve(job: _Job) -> tuple[CoreResults, list[str]] | Exception:
+    """Return the results and the warnings, or an error that is meant for the user."""
+    IN_COMMAND.set(job.is_in_command)
+    if job.is_as_users and (edits := edited_rules()):
+        return CommandError(
+            f"the unchanged rules would be those of {job.origin}, which has all your edits "
+            f"({first_of(edits, 2)}); give {spell_argument('unchanged')} an earlier commit, or a "
+            "copy of poqi_core from before your edit"
+        )
+    warnings: list[str] = []
+    try:
+        design = job.design._replace(methods=methods_of(job.methods))
+        for protocol in filter(None, map(find_protocol, design.methods)):
+            check_protocol(protocol, job.ensemble)
+        return run_methods(job.ensemble, design, job.store, job.workers, warnings.append), warnings
+    except (DataError, CommandError, MemoryError) as error:
+        return error
