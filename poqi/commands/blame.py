@@ -123,10 +123,10 @@ def _as_text(trace: poqi_traces.Trace, accusations: tuple[poqi_traces.Accusation
 
 def _explain_misfit(trace: poqi_traces.Trace, misfit: Conviction) -> str:
     node, misbehaviour, messages = misfit
-    proof = joined([_describe(trace, message, node) for message in messages])
+    proof = joined([f'"{_describe(trace, message, node)}"' for message in messages])
     return (
-        f"poqi blame does not fit the rules of {trace.profile_name}.  Node {node} ran these rules, "
-        f"but its {proof} would count as a lie ({misbehaviour.name})."
+        f"This command does not fit the rules of {trace.profile_name}.  Node {node} ran them, but "
+        f"would be accused ({misbehaviour.name}) of {proof}."
     )
 
 

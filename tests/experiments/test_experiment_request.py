@@ -48,6 +48,7 @@ ARGUMENTS = {
     "workers": number("--workers", 1),
     "samples": number("--samples", 1),
     "store": st.sampled_from([(kind("runs"), ["--store", "runs"]) for kind in (str, Path)]),
+    "unchanged": st.sampled_from([(kind("old"), ["--unchanged", "old"]) for kind in (str, Path)]),
     "answers": st.just(("votes.csv", ["--outputs", "votes.csv"])),
     "truth": st.just(("y", ["--label-col", "y"])),
     "kind": st.just(("votes", ["--kind", "votes"])),

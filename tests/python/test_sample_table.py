@@ -168,6 +168,15 @@ def test_the_command_writes_the_same_table_without_pandas(monkeypatch, capsys) -
         assert capsys.readouterr().out == expected
 
 
+@pytest.mark.parametrize("options", ["--profile=paper", "--profile=hardened --faulty-nodes=3"])
+def test_the_table_of_the_command_takes_no_second_simulation(options, monkeypatch) -> None:
+    runs, run = [], Simulation.run
+    monkeypatch.setattr(Simulation, "run", lambda *given: runs.append(1) or run(*given))
+    assert main([*COMMAND, *options.split(), "--per-sample=samples.csv"]) == 0
+    assert len(runs) == 1
+    assert ("views" in pd.read_csv("samples.csv")) == ("paper" in options)
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("ending", ["csv", *as_slow("json", "tsv", "jsonl", "parquet")])
 def test_the_file_is_replaced_and_does_not_vote(ending: str, capsys) -> None:
@@ -206,7 +215,7 @@ def test_a_table_that_cannot_be_written_is_refused_before_the_run(options, error
 def test_nodes_that_run_an_edit_in_place_of_the_count_get_no_columns(monkeypatch) -> None:
     edit(monkeypatch, plurality, "plurality", "-one)", "one)")
     frame = poqi.evaluate([[0], [0], [1], [1]]).to_frame()
-    assert ([*frame], frame.poqi[0]) == (["poqi", *OUTCOMES], 1)
+    assert ([*frame], frame.poqi[0]) == (["poqi", *OUTCOMES, "rules"], 1)
 
 
 @pytest.mark.slow

@@ -173,6 +173,24 @@ def test_a_change_with_two_samples_counts_but_a_limit_does_not() -> None:
     text = Comparison(broken, cut).as_text(is_verbose=False)
     assert "agreement with 2 samples: undetermined (the time was up)" in text
     assert "your rules violate" not in text
+    assert "\n0 verdicts changed, 1 undetermined\n" in text
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "count"),
+    [
+        ("violated", "undetermined", "0 verdicts changed, 1 undetermined"),
+        ("undetermined", "holds", "0 verdicts changed, 1 undetermined"),
+        ("undetermined", "undetermined", "0 verdicts changed, 1 undetermined"),
+        ("violated", "holds", "1 verdict changed"),
+    ],
+)
+def test_a_limit_is_called_undetermined_and_no_change(before, after, count) -> None:
+    comparison = Comparison(*({"results": [row(one)], "scope": ""} for one in (before, after)))
+    assert count in comparison.as_text(is_verbose=False).splitlines()
+    fields = comparison.as_json()
+    assert fields["undetermined"] == ["agreement"] * ("undetermined" in count)
+    assert fields["changed"] == ["agreement"] * (before != after), "the exit status follows this"
 
 
 def test_verbose_adds_the_repeated_rows_and_every_scope() -> None:
@@ -246,7 +264,7 @@ def test_a_holds_is_a_caveat_only_with_a_reason() -> None:
     of_a_custom_protocol = {"property": "safe", "verdict": "undetermined"}
     report = {"results": [assumed, row("holds", "integrity"), of_a_custom_protocol], "scope": ""}
     text = Comparison(report, report).as_text(is_verbose=False)
-    assert text.partition("0 verdicts changed\n")[2] == "agreement: holds (assumed)"
+    assert text.partition("0 verdicts changed, 1 undetermined\n")[2] == "agreement: holds (assumed)"
 
 
 RUN = replace(next(Question(4, 1).instances()).run("asynchronous", ()), deliveries=(None,) * 3)

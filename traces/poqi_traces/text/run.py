@@ -303,7 +303,8 @@ def show(
     outcome, why, views = opening(trace, executed.steps, steps, cause_of(executed))
     head = list(_opening_lines(trace, outcome, why, views, executed.caveat, style))
     if brief:
-        rules = [f"This is the profile {trace.profile_name}."] if trace.edited_rules else []
+        is_named = executed.caveat or not trace.edited_rules
+        rules = [] if is_named else [f"This is a run of {trace.profile_name}."]
         if views and len(head) + len(rules) >= ROWS:
             head += ["", *_opening_lines(trace, outcome, why, [], "", style)]
         return "\n".join([*head, *rules]) + "\n"
