@@ -26,6 +26,7 @@ def test_a_method_is_a_baseline_a_profile_with_readings_or_a_function():
             "paper, quorum=majority",
             with_changes(PROFILES["paper"], {"quorum": "majority"}),
             "paper",
+            "",
         ),
         ("max", rule),
     ]

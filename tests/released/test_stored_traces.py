@@ -44,7 +44,7 @@ TOLD = {
     ),
     "d83d1e6/lossy": (
         "agreement is violated after 9 steps",
-        "network     lossy (at most 1 message lost), from view 0",
+        "network     lossy (at most 1 message lost or timer expiring early), from view 0",
     ),
     "d83d1e6/hardened": (
         "decided-validity is violated after 9 steps",
