@@ -107,8 +107,8 @@ def _as_text(trace: poqi_traces.Trace, accusations: tuple[poqi_traces.Accusation
         lines += ["", "It is proof only if every message is signed, which the paper leaves open."]
         if trace.edited_rules:
             lines.append(
-                f"It also assumes that no honest node of {trace.profile_name} does the same.  None "
-                "does in this run; poqi check --property blame-soundness tries the others."
+                f"It also assumes that no honest node of {trace.profile_name} does the same.  This "
+                "trace shows none that does; check --property blame-soundness to try other runs."
             )
     elif misfit is not None:
         lines.append("To judge these rules, adapt poqi_core/misbehaviour.py to their roles.")

@@ -11,11 +11,16 @@ import pytest
 import poqi_traces
 from poqi.main import main
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
+from poqi_core.config import Config
+from poqi_core.messages.events import Received, Sample
+from poqi_core.messages.message_types import NodePrediction
 from poqi_core.misbehaviour import convictions
 from poqi_core.protocols import published
 from poqi_core.readings import PAPER
 from poqi_core.runs.faults_and_networks import FAULTS
+from poqi_core.runs.run import Delivery, Run
 from poqi_traces.blame import signed_messages
+from poqi_traces.itf.legacy_steps import recorded_steps
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.written_edits import COMMIT, VOTE, applied, send_one_more, write_edits
 from tests.soaking import scaled
@@ -42,10 +47,25 @@ def test_written_edits_get_no_node_convicted_that_ran_them() -> None:
         fits = by_the_list.isdisjoint(trace.run.running)
         assert accused == (by_the_list if fits else set()), written.name
         # The shipped code has only the file, which lacks the messages that never arrived.
-        later = {one.node for one in poqi_traces.blame(trace)}
-        assert later.isdisjoint(trace.run.running), written.name
+        known = signed_messages(trace.run, recorded_steps(trace).steps)
+        if any(one.node in trace.run.running for one in convictions(trace.run.config, known)):
+            assert poqi_traces.blame(trace) == (), written.name
         outcomes.add((fits, bool(by_the_list.difference(trace.run.running))))
     assert outcomes >= {(True, True), (False, True), (False, False)}
+
+
+def test_a_node_that_may_crash_has_run_the_rules_too(monkeypatch) -> None:
+    edit(monkeypatch, published, "propose_if_primary", PROPOSAL, f"    node.send({PREDICTION})")
+    start = Delivery(0, Sample(0, 0)), Delivery(1, Sample(0, 0))
+    arrives = Delivery(1, Received(0, NodePrediction(0, 0, 0)), 1)
+    others = Delivery(2, Sample(0, 0)), Delivery(3, Sample(0, 0))
+    predicted = (dict.fromkeys((1, 2, 3), 0),)
+    steps = (*start, *others, arrives)
+    run = Run(Config(4, 1, samples=1), "rounds", 0, (1, 2, 3), predicted, steps)
+    trace = poqi_traces.record(replace(run, fault=FAULTS["crash"]), None)
+    signed = signed_messages(trace.run, poqi_traces.replay(trace))
+    assert [one.node for one in convictions(run.config, signed)] == [0]
+    assert poqi_traces.blame(trace) == ()
 
 
 @pytest.fixture

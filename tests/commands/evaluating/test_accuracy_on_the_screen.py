@@ -9,6 +9,7 @@ import pytest
 
 from poqi.main import main
 
+NAME = "resnet18_trained_on_our_photos_with_augmentation_epoch_90_seed"
 MODELS = """
 import numpy as np
 
@@ -18,7 +19,7 @@ def make(seed):
         return np.exp(logits) / np.exp(logits).sum(axis=1, keepdims=True)
     return predict
 
-globals().update({f"checkpoint_of_epoch_{seed}": make(seed) for seed in range(5)})
+globals().update({f"NAME_{seed}": make(seed) for seed in range(5)})
 """
 
 
@@ -34,8 +35,8 @@ def test_the_accuracy_stays_on_24_rows(options, head, tmp_path, monkeypatch, cap
     truth = np.arange(90) % 3
     np.save("labels.npy", truth)
     np.save("inputs.npy", 2 * np.eye(3)[truth])
-    Path("five_networks.py").write_text(MODELS, encoding="utf-8")
-    models = [f"--model=five_networks:checkpoint_of_epoch_{seed}" for seed in range(5)]
+    Path("five_networks.py").write_text(MODELS.replace("NAME", NAME), encoding="utf-8")
+    models = [f"--model=five_networks:{NAME}_{seed}" for seed in range(5)]
     words = f"evaluate --inputs inputs.npy --labels labels.npy {options}".split()
     assert main([*words, *models]) == 0
     text = capsys.readouterr().out
