@@ -35,6 +35,7 @@ TEXTS = [
     ("show out.itf.json", "-", [f"profile {PAPER}\n", PLACE]),
     ("show --brief out.itf.json", "-", [PAPER]),
     ("show --svg out.svg out.itf.json", "out.svg", [f"profile {PAPER};"]),
+    ("show --all --svg out.svg out.itf.json", "out.svg", [f"run of {PAPER}."]),
     ("show --html out.html out.itf.json", "out.html", [f"profile {PAPER}<"]),
     ("blame out.itf.json", "-", [PAPER]),
     ("trace replay out.itf.json --profile paper", "-", [f"profile {PAPER}"]),

@@ -93,7 +93,7 @@ def svg(trace: Trace, *, everything: bool = False) -> str:
     sentences = [summary, why, executed.caveat]
     if everything:
         drawn = Drawing(trace, executed.steps, everything=True)
-        return svg_document(drawn, title(trace), sentences)
+        return svg_document(drawn, title(trace), [*sentences, executed.remark_on_edits])
     return slide_of(trace, executed.steps, steps, cause, sentences).document()
 
 

@@ -19,6 +19,12 @@ class RecordedSteps(NamedTuple):
     """The trace, configured with the quorum size that the recorded nodes used."""
 
     @property
+    def remark_on_edits(self) -> str:
+        """What a text without the settings says of edited rules, unless the caveat does."""
+        is_needed = self.trace.edited_rules and self.departure is None
+        return f"This is a run of {self.trace.profile_name}." if is_needed else ""
+
+    @property
     def caveat(self) -> str:
         """A warning if this version of PoQI does not reproduce the trace; otherwise empty."""
         if self.departure is None:

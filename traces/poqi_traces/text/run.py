@@ -303,8 +303,7 @@ def show(
     outcome, why, views = opening(trace, executed.steps, steps, cause_of(executed))
     head = list(_opening_lines(trace, outcome, why, views, executed.caveat, style))
     if brief:
-        is_named = executed.caveat or not trace.edited_rules
-        rules = [] if is_named else [f"This is a run of {trace.profile_name}."]
+        rules = style.wrapped("", "", executed.remark_on_edits)
         if views and len(head) + len(rules) >= ROWS:
             head += ["", *_opening_lines(trace, outcome, why, [], "", style)]
         return "\n".join([*head, *rules]) + "\n"
