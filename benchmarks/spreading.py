@@ -121,6 +121,8 @@ class NotedChunks(Machines):
         budget: Callable[[int], Budget],
         tell: object,
         keep: object,
+        *,
+        are_fixed: bool,
     ) -> Generator[InstanceResult, None, None]:
         """Note the task, and search nothing."""
         self.chunks, self.search = chunks, search

@@ -13,7 +13,7 @@ def warn_at_call(warning: str) -> None:
     """Issue a warning of a command as one of Python, at the line of the user's call."""
     frame = sys._getframe()
     level = 1
-    own = "poqi.", "poqi_checker.", "poqi_common."
+    own = "poqi.", "poqi_checker.", "poqi_common.", "contextlib"
     while frame.f_back is not None and frame.f_globals.get("__name__", "").startswith(own):
         frame = frame.f_back
         level += 1

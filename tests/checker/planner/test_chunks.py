@@ -3,6 +3,7 @@
 import os
 import signal
 from collections import Counter
+from concurrent.futures import Future
 from dataclasses import replace
 from random import Random
 
@@ -10,7 +11,7 @@ import pytest
 
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.poqi_protocol.planner import machines, parallel
-from poqi_checker.poqi_protocol.planner.machines import Machines
+from poqi_checker.poqi_protocol.planner.machines import Line, Machines
 from poqi_checker.poqi_protocol.planner.workers import SearchedChunk, results_that_fit
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, InstanceResult, Status
 from poqi_checker.question import Question, properties_named
@@ -106,6 +107,56 @@ def test_the_run_of_a_late_case_does_not_depend_on_the_workers() -> None:
     for limits in {"workers": 12}, {"machines": Machines(InlineExecutor(), 12, None)}:
         (found,) = sweep(question, **limits).results
         assert replace(found, states=None) == replace(alone, states=None)
+
+
+class LostWorker(BaseException):
+    """A search cannot catch it."""
+
+
+class ShortJobs(Machines, Line):
+    """One chunk after another; the worker is lost after each case that has a number in ``last``."""
+
+    def __init__(self, last: range) -> None:
+        super().__init__(InlineExecutor(), None, None)
+        self.line, self.last, self.letters, self.cases = self, last, [], 0
+
+    def send(self, letter: bytes) -> None:
+        self.letters.append(letter)
+        self.cases += 1
+        if self.cases in self.last:
+            raise LostWorker
+
+    def collect(self):
+        letters, self.letters = self.letters, []
+        return letters
+
+    def submit(self, function, *arguments):
+        try:
+            return super().submit(function, *arguments)
+        except LostWorker:
+            (future := Future()).set_exception(InterruptedError())
+            return future
+
+    def is_loss_of_chunk(self, error) -> bool:
+        return isinstance(error, InterruptedError)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("limits", [{}, {"states": 10**9}])
+def test_the_run_of_a_late_case_does_not_depend_on_lost_workers(limits) -> None:
+    readings = with_changes(PAPER, {"quorum": "majority"})
+    question = Question(3, 1, readings, "rounds", "full", views=2, properties=(LATE,))
+    others = ShortJobs(range(1, 9))
+    assert sweep(question, machines=others, **limits).results == sweep(question, **limits).results
+    assert others.cases >= 8
+
+
+@pytest.mark.slow
+def test_a_lost_chunk_of_an_abstraction_goes_on_where_it_was() -> None:
+    question = replace(README, nodes=3, faults=0, samples=1, views=1, abstract=("rewards",))
+    found = sweep(question, machines=(others := ShortJobs(range(100))))
+    assert found.verdict is sweep(question).verdict is Verdict.HOLDS
+    assert others.cases == found.instances - 1 > 1
 
 
 @pytest.mark.parametrize("seed", range(20))

@@ -1,7 +1,8 @@
-"""``poqi check --dask`` and Dask's executor, on a real scheduler with two workers."""
+"""``poqi check --dask`` and Dask's executor, on a real scheduler with its workers."""
 
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -70,6 +71,113 @@ def test_a_killed_worker_changes_no_answer(cluster) -> None:
     assert answer_of(command) == report(SMALL) | {"seconds": 0}
 
 
+def test_short_jobs_finish_a_chunk_and_repeat_no_case(tmp_path) -> None:
+    with running(tmp_path, workers=0) as cluster:
+        (tmp_path / "hold").touch()
+        command = cluster.check(f"{SMALL} --dask {cluster.address} --workers 1 --save kept")
+        for jobs in range(1, 6):  # Dask itself gives a task up after four.
+            cluster.add_workers(1)
+            until(lambda: cluster.workers[0].pid in cluster.list_held() or command.poll())
+            assert len({*cluster.list_searched()}) == jobs
+            until(lambda jobs=jobs: count_saved(tmp_path / "kept") == 1 + jobs)
+            cluster.workers[0].terminate()
+            until(lambda: "Stopping worker" in cluster.logs[-1].read_text())
+            cluster.kill_workers()  # As SLURM does; Dask would wait 30 s for the held search.
+        (tmp_path / "hold").unlink()
+        cluster.add_workers(1)
+        assert answer_of(command) | {"notes": []} == (whole := report(SMALL)) | {"seconds": 0}
+        assert len(cluster.list_searched()) == whole["instances"] - 1
+
+
+def test_a_case_that_ends_every_worker_ends_the_check(tmp_path) -> None:
+    with running(tmp_path, workers=0) as cluster:
+        (tmp_path / "die").touch()
+        cluster.add_workers(1, "--nanny")
+        stopped = answer_of(command := cluster.check(f"{SMALL} --dask {cluster.address}"))
+    assert (command.returncode, stopped["exhausted"]) == (3, Resource.WORKER.value)
+    assert "whether they need more memory" in stopped["notes"][-1]
+
+
+def test_a_chunk_stays_below_the_memory_at_which_dask_pauses(tmp_path) -> None:
+    with running(tmp_path, workers=0) as cluster:
+        (tmp_path / "grow").touch()
+        cluster.add_workers(1, "--nanny --memory-limit 400MiB")
+        command = cluster.check(f"{SMALL} --dask {cluster.address} --workers 2")
+        until(lambda: command.poll() is not None or "Pausing" in cluster.logs[0].read_text())
+        assert "Pausing" not in cluster.logs[0].read_text()
+        stopped = answer_of(command)
+        assert (command.returncode, stopped["exhausted"]) == (3, Resource.MEMORY.value)
+        assert "only 280 MiB to its search; start the workers with a higher" in stopped["notes"][-1]
+        # With fewer workers, the chunk would get no more.
+        assert len(searched := cluster.list_searched()) == len({*searched})
+
+
+WAITING = """
+import sys, poqi
+from distributed import Client
+
+asked = {"network": "rounds", "views": 1, "samples": 2, "engine": "full", "fault": "silence"}
+with Client(sys.argv[1]) as client:
+    spread = poqi.check(3, 1, "integrity", executor=client, faulty_nodes=[2], **asked)
+assert str(spread) == str(poqi.check(3, 1, "integrity", faulty_nodes=[2], workers=1, **asked))
+"""
+
+
+def test_the_function_warns_whenever_no_worker_runs_and_goes_on_with_the_next(tmp_path) -> None:
+    log = tmp_path / "warnings"
+
+    def await_warning(words: str, times: int = 1) -> None:
+        pattern = rf"<string>:7: UserWarning: at [\d:]+, {words}"
+        until(lambda: len(re.findall(pattern, log.read_text())) == times)
+
+    with running(tmp_path, workers=0) as cluster, log.open("w") as file:
+        (tmp_path / "hold").touch()
+        program = cluster.start("-c", WAITING, cluster.address, stderr=file)
+        await_warning("the Dask scheduler has no workers")
+        (tmp_path / "pause").touch()
+        cluster.add_workers(1)
+        await_warning("every Dask worker is paused")
+        cluster.kill_workers()
+        await_warning("the Dask scheduler has no workers", times=2)
+        (tmp_path / "pause").unlink()
+        (tmp_path / "hold").unlink()
+        cluster.add_workers(1)
+        assert program.wait(240) == 0, log.read_text()
+    assert log.read_text().count("UserWarning") == 3
+
+
+def test_a_worker_without_poqi_is_named_and_survives(tmp_path) -> None:
+    with running(tmp_path, workers=0) as cluster:
+        cluster.add_workers(1, preload="lacking.py")
+        command = cluster.check(f"{SMALL} --dask {cluster.address}")
+        until(lambda: command.poll() is not None or cluster.workers[0].poll() is not None)
+        assert cluster.workers[0].poll() is None
+        address = re.search(r"Start worker at: +(\S+)", cluster.logs[0].read_text())[1]
+        error = command.stderr.read()
+    assert command.returncode == 2
+    assert f"a Dask worker ({address}) cannot import PoQI: " in error
+    assert "run pip install '.[dask]'" in error
+
+
+def test_a_worker_with_several_threads_gets_one_warning(tmp_path) -> None:
+    with running(tmp_path, workers=0) as cluster:
+        cluster.add_workers(1, "--nthreads 2")
+        command = cluster.check(f"{SMALL} --dask {cluster.address} --workers 4")
+        out, err = command.communicate(timeout=240)
+    assert err.count("--nworkers N --nthreads 1") == 1
+    assert json.loads(out)["results"] == report(SMALL)["results"]
+
+
+def test_a_client_without_the_settings_for_tls_is_told_of_them(tmp_path) -> None:
+    with running(tmp_path, workers=0, has_tls=True) as cluster:
+        for address in cluster.address, cluster.address.removeprefix("tls://"):
+            command = cluster.check(f"{SMALL} --dask {address}")
+            (error,) = command.communicate(timeout=240)[1].splitlines()
+            assert command.returncode == 2
+            assert "DASK_DISTRIBUTED__COMM__TLS__CA_FILE" in error
+            assert "start one" not in error
+
+
 def test_ctrl_c_keeps_each_finished_case_and_frees_the_workers(cluster, tmp_path) -> None:
     options = f"{SMALL} --dask {cluster.file} --save {tmp_path}"
     command = hold_both_workers(cluster, options)
@@ -128,7 +236,7 @@ def test_workers_search_edited_rules_and_refuse_others_until_the_scheduler_is_lo
         assert "a worker has other code than this machine (the rules differ" in err
 
         command = hold_both_workers(cluster, f"{question} --dask {cluster.file} --save kept")
-        os.kill(cluster.processes[0].pid, signal.SIGKILL)
+        os.kill(cluster.scheduler.pid, signal.SIGKILL)
         stopped = answer_of(command)
         assert (command.returncode, stopped["exhausted"]) == (3, Resource.WORKER.value)
         assert stopped["notes"][-1].endswith("the same command goes on from there")
@@ -147,7 +255,7 @@ with socket.socket() as silent:
     silent.bind(("127.0.0.1", 0))
     address = f"127.0.0.1:{silent.getsockname()[1]}"
     assert f"no Dask scheduler answers at {address}" in refuse(address)
-distributed_dask.Client = sys.exit  # Dask must not get what follows.
+distributed_dask.Client.__init__ = lambda *_, **__: sys.exit(1)  # Dask must not get what follows.
 assert "holding.py has no address" in refuse("holding.py")
 for given in "''", "missing.json", ":8786", "8786", "inproc://127.0.0.1:1/1":
     assert "is neither a scheduler file nor an address" in refuse(given), given

@@ -4,6 +4,7 @@ An executor replaces lost workers by itself, and sends no code.  It returns a ch
 and cannot stop a running one.  The subclasses for Dask and Ray add both, through a :class:`Line`.
 """
 
+import gc
 import pickle
 import sys
 import time
@@ -13,8 +14,9 @@ from concurrent.futures import FIRST_COMPLETED, BrokenExecutor, Executor, Future
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import lru_cache
-from itertools import islice
+from itertools import islice, takewhile
 from threading import Lock
+from typing import TypeVarTuple
 from uuid import uuid4
 
 from poqi_checker.budget import Budget, Resource
@@ -33,13 +35,15 @@ from poqi_checker.poqi_protocol.results.check_identity import (
     identify_check,
     list_differences,
 )
-from poqi_checker.poqi_protocol.results.verdicts import InstanceResult
+from poqi_checker.poqi_protocol.results.verdicts import InstanceResult, Status
 from poqi_checker.progress import WorkerProgress
 from poqi_checker.question import Question
 from poqi_common.interrupt import interrupted
 from poqi_common.parallel import Failure, result_of
 from poqi_common.resources import affordable_mebibytes, cores, occupied_kibibytes, share_of_memory
 from poqi_traces.itf.codec import Json
+
+Arguments = TypeVarTuple("Arguments")
 
 _PAUSE = 0.1
 """Seconds for which a result is awaited before the progress and Ctrl-C are looked at."""
@@ -49,6 +53,12 @@ _GRACE = 2.0
 
 _QUEUED = 128
 """Chunks that wait in the executor.  Workers that join later take them, and a cluster can grow."""
+
+_MOST_LOSSES = 4
+"""A chunk that is lost so often in a row, without a finished case, ends the search."""
+
+_NOT_SEARCHED = b""
+"""The outcome of a chunk that a worker hands back."""
 
 _searching = Lock()
 """The engines of a process share their caches, so its threads search one chunk at a time."""
@@ -67,6 +77,14 @@ class Line:
         """Return whether the future of the running chunk was cancelled."""
         return False
 
+    def claim(self) -> bool:
+        """Return False if the running chunk was begun before, by a worker that is now lost."""
+        return True
+
+    def limit_memory(self) -> int | None:
+        """Return the KiB that this worker can occupy before the executor halts it, if it does."""
+        return None
+
 
 class Machines:
     """The workers of an executor, which take the place of the worker processes.
@@ -75,6 +93,8 @@ class Machines:
         has_spread: True once a chunk has gone to the executor.
         outside: what the rules or properties read that can differ on a worker, if that has kept
             chunks in this process.
+        ceiling: what :meth:`Line.limit_memory` has allowed a chunk, if that was too little.
+        has_given_up: True once a chunk has lost too many workers without a finished case.
     """
 
     def __init__(self, executor: Executor, workers: int | None, mebibytes: int | None) -> None:
@@ -86,8 +106,9 @@ class Machines:
             mebibytes: the memory limit for all workers on one machine; None for three quarters of
                 its free memory.
         """
-        self.has_spread = False
+        self.has_spread = self.has_given_up = False
         self.outside: list[str] = []
+        self.ceiling: int | None = None
         self.line = Line()
         self._executor, self._mebibytes = executor, mebibytes
         self._expected = workers if workers and workers > 1 else 0
@@ -100,6 +121,15 @@ class Machines:
         """Return the workers that the executor has now; only Python's own pools tell that."""
         return int(getattr(self._executor, "_max_workers", 0))
 
+    def watch(self) -> None:
+        """Warn if the workers cannot search as they should; this is called often during a wait."""
+
+    def submit(
+        self, function: Callable[[*Arguments], bytes], *arguments: *Arguments
+    ) -> Future[bytes]:
+        """Give a call to the executor."""
+        return self._executor.submit(function, *arguments)
+
     def collect(self) -> Iterable[bytes]:
         """Return the letters that have arrived since the last call."""
         return ()
@@ -107,6 +137,18 @@ class Machines:
     def is_loss(self, error: BaseException) -> bool:
         """Return whether an ``error`` of the executor means that it has lost its workers."""
         return isinstance(error, BrokenExecutor | ConnectionError)
+
+    def is_loss_of_chunk(self, error: BaseException) -> bool:
+        """Return whether the executor has only given up one chunk, and would take it again."""
+        return False
+
+    def explain(self, error: Exception) -> str:
+        """Return the message for an ``error`` of the executor that is no loss."""
+        reason = str(error).strip().rpartition("\n")[2] or type(error).__name__
+        return (
+            f"the workers cannot begin to search: {reason}; the executor must be open, and "
+            "each of its machines needs this copy of PoQI, with its packages"
+        )
 
     def results_in_order(
         self,
@@ -116,10 +158,13 @@ class Machines:
         budget: Callable[[int], Budget],
         tell: Callable[[WorkerProgress], None],
         keep: Keep | None,
+        *,
+        are_fixed: bool,
     ) -> Generator[InstanceResult, None, None]:
         """Do as :func:`.workers.results_in_order`, for a search of ``question`` that pickles.
 
         If no digest can show that a worker gives the same results, this process searches.
+        The chunks ``are_fixed`` if a result can depend on the other instances of its chunk.
 
         Raises:
             SearchStoppedError: the time is up, Ctrl-C was pressed, or the executor has given up.
@@ -142,7 +187,7 @@ class Machines:
             task = _Task(uuid4().hex, code, pickled, workers, self._mebibytes, self.line)
             # After a lack of memory, all that run at once may be on one machine.
             at_once = workers + _QUEUED if workers == most else workers
-            some = (chunks[number] for number in numbers)
+            some = (_Job(chunks[number], are_fixed) for number in numbers)
             return self._search(task, some, at_once, budget, deadline, _News(task.name, tell, keep))
 
         yield from results_that_fit(len(chunks), attempt, most)
@@ -150,47 +195,74 @@ class Machines:
     def _search(
         self,
         task: "_Task",
-        chunks: Iterator[Chunk],
+        jobs: Iterator["_Job"],
         at_once: int,
         budget: Callable[[int], Budget],
         deadline: float | None,
         news: "_News",
     ) -> Generator[SearchedChunk, None, None]:
-        """Submit ``chunks``, and yield each in its turn; cancel the rest at the end."""
-        submitted: deque[Future[bytes]] = deque()
-        running: set[Future[bytes]] = set()
+        """Submit ``jobs``, and yield each chunk in its turn; cancel the rest at the end."""
+        submitted: deque[_Job] = deque()
+        running: dict[Future[bytes], _Job] = {}
+
+        def begin(job: _Job) -> None:
+            left, rest = budget(1), pickle.dumps(job.chunk[len(job.kept) :])
+            with self._errors_told():
+                job.future = self.submit(_search_chunk, task, rest, left.seconds, left.states)
+            running[job.future] = job
+
         try:
             while True:
-                for chunk in islice(chunks, at_once - len(running)):
-                    left = budget(1)
-                    arguments = task, pickle.dumps(chunk), left.seconds, left.states
-                    with self._errors_told():
-                        submitted.append(self._executor.submit(_search_chunk, *arguments))
-                    running.add(submitted[-1])
+                for job in islice(jobs, at_once - len(running)):
+                    begin(job)
+                    submitted.append(job)
                 if not submitted:
                     return
-                if submitted[0] not in running:
-                    searched = result_of(self._read(submitted.popleft()))
-                    news.forget(searched.results)
-                    yield searched
+                if submitted[0].future not in running:
+                    job = submitted.popleft()
+                    searched = result_of(self._read(job.future))
+                    news.forget(job.chunk)
+                    if searched.results[-1].exhausted is Resource.MEMORY:
+                        self.ceiling = searched.ceiling
+                    yield searched._replace(results=job.kept + searched.results)
                     continue
-                done, running = wait(running, _PAUSE, FIRST_COMPLETED)
+                done, _ = wait(running, _PAUSE, FIRST_COMPLETED)
                 news.hear(self.collect(), done)
+                for job in map(running.pop, done):
+                    if self._goes_on(job, news):
+                        begin(job)
                 _check_patience(deadline)
+                self.watch()
         finally:
             _ended.add(task.name)
             # The last go first, or a worker would take them in place of those that are stopped.
-            for future in reversed(submitted):
+            for future in reversed(running):
                 future.cancel()
             with _searching:  # A thread must leave the caches before this one goes on.
                 _load.cache_clear()
             news.hear(self.collect(), filter(Future.done, running))
 
+    def _goes_on(self, job: "_Job", news: "_News") -> bool:
+        """Return whether a ``job`` whose future has ended must be submitted again."""
+        if job.future.cancelled():
+            return False
+        if (error := job.future.exception()) is None:
+            if job.future.result() != _NOT_SEARCHED:
+                return job.begins_anew(news)
+        elif not self.is_loss_of_chunk(error):
+            if not self.is_loss(error):  # The turn of this chunk can be hours away.
+                self._read(job.future)
+            return False
+        job.resume(news)
+        self.has_given_up |= job.losses == _MOST_LOSSES
+        return job.losses < _MOST_LOSSES
+
     def _read(self, future: Future[bytes]) -> SearchedChunk | Failure:
-        if future.cancelled():
-            raise SearchStoppedError(Resource.WORKER)
         with self._errors_told():
-            outcome: SearchedChunk | Failure = pickle.loads(future.result())
+            pickled = _NOT_SEARCHED if future.cancelled() else future.result()
+        if pickled == _NOT_SEARCHED:
+            raise SearchStoppedError(Resource.WORKER)
+        outcome: SearchedChunk | Failure = pickle.loads(pickled)
         return outcome
 
     @contextmanager
@@ -199,13 +271,9 @@ class Machines:
         try:
             yield
         except Exception as error:
-            if self.is_loss(error):
+            if self.is_loss(error) or self.is_loss_of_chunk(error):
                 raise SearchStoppedError(Resource.WORKER) from error
-            reason = str(error).strip().rpartition("\n")[2] or type(error).__name__
-            raise QuestionError(
-                f"the workers cannot begin to search: {reason}; the executor must be open, and "
-                "each of its machines needs this copy of PoQI, with its packages"
-            ) from error
+            raise QuestionError(self.explain(error)) from error
 
 
 def _check_patience(deadline: float | None) -> None:
@@ -236,25 +304,60 @@ class _News:
         self, attempt: str, tell: Callable[[WorkerProgress], None], keep: Keep | None
     ) -> None:
         self._attempt, self._tell, self._keep = attempt, tell, keep
-        self._states: dict[Instance, int] = {}
+        self._results: dict[Instance, InstanceResult] = {}
 
     def hear(self, letters: Iterable[bytes], done: Iterable[Future[bytes]]) -> None:
         """Keep the results in ``letters`` and in ended futures, and report the progress."""
         results = [one for name, one in map(pickle.loads, letters) if name == self._attempt]
         for future in done:
-            if not future.cancelled() and future.exception() is None:
+            if not future.cancelled() and future.exception() is None and future.result():
                 outcome = pickle.loads(future.result())
                 results += outcome.results if isinstance(outcome, SearchedChunk) else []
         for result in results:
-            self._states[result.instance] = result.states
+            self._results[result.instance] = result
             if self._keep is not None:
                 self._keep(result)
-        self._tell(WorkerProgress(sum(self._states.values())))
+        self._tell(WorkerProgress(sum(result.states for result in self._results.values())))
 
-    def forget(self, results: Iterable[InstanceResult]) -> None:
-        """Leave ``results`` out of the progress, as the sweep now counts them."""
-        for result in results:
-            self._states.pop(result.instance, None)
+    def recall(self, chunk: Chunk) -> list[InstanceResult]:
+        """Return the results of the first instances of ``chunk``, as far as they have arrived."""
+        return [self._results[one] for one in takewhile(self._results.__contains__, chunk)]
+
+    def forget(self, chunk: Chunk) -> None:
+        """Leave the results of ``chunk`` out of the progress, as the sweep now counts them."""
+        for instance in chunk:
+            self._results.pop(instance, None)
+
+
+@dataclass
+class _Job:
+    """A chunk in the executor; ``future`` searches what follows the results of lost workers."""
+
+    chunk: Chunk
+    is_fixed: bool
+    kept: list[InstanceResult] = field(default_factory=list)
+    stays_whole: bool = False
+    losses: int = 0
+    future: Future[bytes] = field(init=False)
+
+    def resume(self, news: _News) -> None:
+        """Keep what a lost worker has finished, and count the loss if that is nothing new."""
+        arrived = [] if self.stays_whole else news.recall(self.chunk[:-1])
+        finished = [*takewhile(lambda result: result.exhausted is None, arrived)]
+        self.losses = 0 if len(finished) > len(self.kept) else self.losses + 1
+        self.kept = finished
+
+    def begins_anew(self, news: _News) -> bool:
+        """Drop the parts of a fixed chunk if the whole may have another run, or another doubt."""
+        if not (self.is_fixed and self.kept):
+            return False
+        results = news.recall(self.chunk)
+        findings = (finding for result in results for finding in result.findings.values())
+        is_cut_off = results[-1].exhausted in (Resource.SECONDS, Resource.MEMORY)
+        if is_cut_off or all(finding in (Status.HOLDS, Status.VACUOUS) for finding in findings):
+            return False
+        self.kept, self.stays_whole = [], True
+        return True
 
 
 # What runs on a worker
@@ -303,7 +406,7 @@ def _search_chunk(task: _Task, pickled: bytes, seconds: float | None, states: in
         return Budget(
             seconds,
             states,
-            share_of_memory(mebibytes, sharers),
+            kibibytes,
             memory=occupied_kibibytes,
             is_settled=lambda: task.name in _ended or task.line.is_cancelled(),
             started=started,
@@ -312,9 +415,14 @@ def _search_chunk(task: _Task, pickled: bytes, seconds: float | None, states: in
     results: list[InstanceResult] = []
     with _searching:
         try:
-            if task.name in _ended:
-                return pickle.dumps(None)
+            if task.name in _ended or not task.line.claim():
+                return _NOT_SEARCHED
             search, mebibytes = _load(task)
+            kibibytes, ceiling = share_of_memory(mebibytes, sharers), task.line.limit_memory()
+            if ceiling is not None and ceiling <= kibibytes:
+                kibibytes, sharers = ceiling, 1  # Fewer workers would get no more.
+            else:
+                ceiling = None
             chunk = pickle.loads(pickled)
             for result in search(chunk, build_budget):
                 results.append(result)
@@ -322,4 +430,6 @@ def _search_chunk(task: _Task, pickled: bytes, seconds: float | None, states: in
                     task.line.send(pickle.dumps((task.name, result)))
         except Exception as error:
             return pickle.dumps(Failure(error))
-    return pickle.dumps(SearchedChunk(results, sharers))
+        if results[-1].exhausted is Resource.MEMORY:
+            gc.collect()  # The caches form cycles, and the next chunk would find the worker full.
+    return pickle.dumps(SearchedChunk(results, sharers, ceiling))

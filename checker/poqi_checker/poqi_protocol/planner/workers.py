@@ -33,10 +33,14 @@ class SearchStoppedError(Exception):
 
 
 class SearchedChunk(NamedTuple):
-    """The results of a chunk, and the number of workers among which the memory was divided."""
+    """The results of a chunk, and the number of workers among which the memory was divided.
+
+    ``ceiling`` is the KiB that an executor has allowed the worker, if its share was no less.
+    """
 
     results: list[InstanceResult]
     sharers: int
+    ceiling: int | None = None
 
 
 Attempt: TypeAlias = Callable[[Iterator[int], int], Generator[SearchedChunk | None, None, None]]
