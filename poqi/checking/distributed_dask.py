@@ -185,9 +185,8 @@ class DaskMachines(Machines):
         if time.monotonic() < self._next_look or client.status != "running":
             return
         try:
-            workers = client.sync(client.scheduler.identity, callback_timeout=_TO_CONNECT)[
-                "workers"
-            ]
+            identity = client.sync(client.scheduler.identity, callback_timeout=_TO_CONNECT)
+            workers = identity["workers"]
             obstacle = _name_obstacle({worker["status"] for worker in workers.values()})
         except (OSError, AttributeError):  # A closed client has no scheduler.
             workers, obstacle = {}, "the Dask scheduler does not answer, so the cases wait for it"

@@ -2,6 +2,7 @@
 
 An executor replaces lost workers by itself, and sends no code.  It returns a chunk only at its end,
 and cannot stop a running one.  The subclasses for Dask and Ray add both, through a :class:`Line`.
+If a worker hands back a chunk that a lost one has begun, only its unfinished cases are sent again.
 """
 
 import gc
