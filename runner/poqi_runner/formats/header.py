@@ -18,6 +18,7 @@ from poqi_runner.formats.cells import (
 )
 from poqi_runner.formats.coded import Coded, without_zero_decimals
 from poqi_runner.formats.table import Column, TableOptions
+from poqi_runner.formats.titles import count_titles
 
 _FEW = 3
 """Tables with up to this many rows are not checked by :func:`check_for_accuracy`."""
@@ -273,9 +274,10 @@ def names_and_rows(
     for index, row in enumerate(head[:_MOST_TITLES]):
         if options.names and {*options.names} <= {*row}:
             return row, [one for one in head[index + 1 :] if one != row], False
-    return _detected_names_and_rows(
-        path, _without_captions(path, head, width, decimal), width, decimal, options.literal
-    )
+    titles = count_titles(head, width, decimal, options)
+    table = head[titles:] if titles else _without_captions(path, head, width, decimal)
+    names, rows, doubtful = _detected_names_and_rows(path, table, width, decimal, options.literal)
+    return names, rows, doubtful and not titles
 
 
 def _detected_names_and_rows(

@@ -10,6 +10,7 @@ import re
 from collections import Counter
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from itertools import chain, islice
 from numbers import Real
 from pathlib import PurePath
@@ -21,6 +22,7 @@ from poqi_runner.arrays import AnyArray, zeros
 from poqi_runner.formats.cells import in_row
 from poqi_runner.formats.coded import Coded, text_of
 from poqi_runner.formats.notations import in_usual_notation, with_usual_exponents
+from poqi_runner.formats.printed_types import without_types
 from poqi_runner.formats.table import (
     ROWS_LOOKED_AT,
     Column,
@@ -41,8 +43,10 @@ _NUMBER = re.compile(r"[-+]?(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:e[-+]?[0-9]+)?|[-+]?i
 _NUMBERS = re.compile(r"\[(?:[-+\s\[\],.0-9e]|inf|nan)*\]", re.I)
 """Pattern for the text of a list of numbers, or of a list of lists of numbers."""
 
-_TYPE = re.compile(r"""('[^']*'|"[^"]*")|\b(?:(?:np\.)?float\d+|array|tensor)(?=[(\[])""")
-"""Pattern for a type before its value, as in ``tensor(0.9)``; a quoted name is the first group."""
+_ABBREVIATED = re.compile(r"\[[-+\d\s.,e]* \.\.\.[-+\d\s.,e]*\]")
+
+_FRACTIONS = re.compile(r"\((?:\d[.\d]*(?:e-\d+)?, )+\d[.\d]*(?:e-\d+)?\)")
+"""Pattern for a tuple of numbers without a sign."""
 
 _PAIR = re.compile(
     r"""([^\s,;:=>(){}\[\]'"]+)['"]?\s*(?::|=>|=)\s*"""
@@ -68,7 +72,7 @@ def column_with_lists(column: Column, options: TableOptions) -> Column:
     head = head or [str(text) for text in islice(filter(None, texts), _HEAD)]
     lists = [text for text in head if not options.keeps_texts or re.match(r"\[[^\[{]", text)]
     if 2 * sum(_parsed(text) is not text for text in lists) <= len(head):
-        if head and all(re.fullmatch(r"\[[-+\d\s.,e]* \.\.\.[-+\d\s.,e]*\]", t) for t in head):
+        if head and all(_ABBREVIATED.fullmatch(without_types(text)) for text in head):
             problem = (
                 "has abbreviated arrays, with only their first and last numbers, in the column "
                 f"{column.name}; save a column for each class, such as DataFrame(p).to_csv"
@@ -78,7 +82,9 @@ def column_with_lists(column: Column, options: TableOptions) -> Column:
             )
         return column
     objects = [_parsed(text) if isinstance(text, str) else text for text in texts]
-    return column_of_objects(column.name, [objects[code] for code in column.coded.codes.tolist()])
+    cells = [objects[code] for code in column.coded.codes.tolist()]
+    is_typed = all(_as_list(without_types(text)) != text for text in head)
+    return replace(column_of_objects(column.name, cells), is_typed=is_typed)
 
 
 def _spread(cells: Sequence[object]) -> list[object]:
@@ -95,21 +101,33 @@ def _spread(cells: Sequence[object]) -> list[object]:
 
 def _parsed(text: str) -> object:
     """Return the list or dict that a text spells, or else the text itself."""
-    if not re.search(r"[\[{=:]", text):
+    if not re.search(r"[\[{=:]|^\(", text):
         return text
-    plain = _TYPE.sub(r"\1", text)
+    plain = _as_list(without_types(text))
     if _NUMBERS.fullmatch(numbers := with_usual_exponents(plain)) and "..." not in numbers:
         with suppress(ValueError):
             return np.ravel(json.loads(numbers))
         cells = _NUMBER.findall(numbers)
         return np.array(cells, float if re.search(r"[.ni]|\de|\d{19}", numbers, re.I) else int)
+    # Python has printed a dict with types, and its names can have any characters.
+    if plain != text and plain.startswith(("{", "[{")) and (found := _literal(plain)) is not plain:
+        return found
     if pairs := pairs_in(plain):
         return pairs
     if re.fullmatch(r"\[[^'\"]+\]", text, re.S) and "..." not in text:
         words = re.findall(r"[^\s,\[\]]+", text)  # Java writes lists without quotes: [cat, dog].
         return words if len(words) > 1 else text
-    parsed = _literal(plain) if text.startswith(("[", "{")) else plain
+    parsed = _literal(plain) if plain.startswith(("[", "{")) else plain
     return text if parsed is plain else parsed
+
+
+def _as_list(text: str) -> str:
+    """Rewrite a tuple of probabilities as a list; others can be names, sizes or coordinates."""
+    if _FRACTIONS.fullmatch(text) and "." in text:
+        with suppress(ValueError):
+            if abs(sum(map(float, text[1:-1].split(","))) - 1) < 0.02:
+                return f"[{text[1:-1]}]"
+    return text
 
 
 def with_one_cell_in_a_row(column: Column) -> Column:
@@ -129,7 +147,7 @@ def elements_in(column: Column, mark: str) -> list[dict[str, str]]:
 
     def elements(cell: object) -> dict[str, str]:
         if isinstance(cell, str) and cell.startswith(("[", "(", "{")):
-            cell = _literal(cell)
+            cell = _literal(without_types(cell))
         if not isinstance(cell, list | tuple | dict):
             inner = re.fullmatch(r"[\[({](.*)[\])}]", text_of(cell), re.S)
             text = inner[1] if inner else text_of(cell)
@@ -167,7 +185,9 @@ def pairs_in(cell: str) -> dict[str, float]:
         return {}  # The search takes time with the square of a word's length.
     found = _PAIR.findall(cell)
     rest = re.sub(r"[\s,;{}()\[\]'\"]", "", _PAIR.sub("", cell))
-    if len(found) > 1 and (not rest or re.fullmatch(r"[A-Za-z]+\d*", rest)):
+    # A word can stand before the pairs, but within a dict it is a part of a name like 'sea lake'.
+    is_title = not cell.startswith("{") and re.fullmatch(r"[A-Za-z]+\d*", rest)
+    if len(found) > 1 and (not rest or is_title):
         with suppress(ValueError):
             return {label: float(in_usual_notation(number)) for label, number in found}
     return {}

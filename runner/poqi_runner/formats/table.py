@@ -52,6 +52,7 @@ class Column:
         odd: row -> the text that stands there among numbers; ``held`` has NaN in its place.
         is_nested: True if the cells are dicts, sets, or lists of different lengths.
         is_abbreviated: True if the cells are arrays that were printed with ``...`` in the middle.
+        is_typed: True if the cells are lists that were printed with a type, such as ``tensor``.
     """
 
     name: str
@@ -61,6 +62,7 @@ class Column:
     odd: Mapping[int, str] | None = None
     is_nested: bool = False
     is_abbreviated: bool = False
+    is_typed: bool = False
 
     @property
     def shape(self) -> tuple[int, ...]:
@@ -174,6 +176,7 @@ class TableOptions(NamedTuple):
             they look like a dict or like ``[[1]]``.
         literal: markers of a missing value that are classes; a row with one is not a header.
         is_verbatim: True if texts keep their blanks and their Unicode form.
+        is_usual_name: tells whether a cell is a usual name of a column, and so suggests a header.
     """
 
     sep: str | None = None
@@ -188,6 +191,7 @@ class TableOptions(NamedTuple):
     keeps_texts: bool = False
     literal: frozenset[str] = frozenset()
     is_verbatim: bool = False
+    is_usual_name: Callable[[str], bool] | None = None
 
     @property
     def most_rows(self) -> int | None:

@@ -34,6 +34,7 @@ from poqi_runner.guessing.statistics import (
     kind_of_cells,
     rows_of,
 )
+from poqi_runner.guessing.typed_lists import is_beside_answers
 from poqi_runner.guessing.votes import layouts_of_labels
 from poqi_runner.guessing.wide import (
     columns_of_samples,
@@ -169,7 +170,8 @@ def _layouts(table: Table, shared: SharedColumns) -> Iterator[TableLayout]:
         yield from layouts_of_labels(table, columns, shared)
         return
     keys = [name for name, cell_kind in shared.cell_kinds.items() if cell_kind != "fraction"][:50]
-    if lists := [one for one in lists if one.cells.dtype.kind not in "UO" and not _is_choice(one)]:
+    lists = [one for one in lists if one.cells.dtype.kind not in "UO" and not _is_choice(one)]
+    if lists := [one for one in lists if not is_beside_answers(one, table, shared)]:
         yield from layouts_of_arrays(
             table, lists, {name: columns[name].cells for name in keys}, shared
         )

@@ -119,6 +119,9 @@ SCORES = re.compile(r"\b(p|prob(s|a|ability|abilities)?|logits?|sigmoid|softmax)
 ANSWERS = re.compile(r"\b(answer|label|pred\w*|verdict|decision|vote|choice|judge?ment)s?\d*\b")
 """Pattern for words in the name of a field which say that it has answers."""
 
+PLAIN_IDS = ("index", "idx", "id", "ids")
+"""Names that do not say of what they are the ids."""
+
 _OPTIONS = re.compile(r"(answer )?(options|choices|candidates)")
 """Pattern for names of columns with the possible answers to each question."""
 
@@ -129,6 +132,31 @@ _BOOKKEEPING = re.compile(
     rf"{_FOLDS.pattern}|reward|pay(ment)?|bonus|((sample|task|item) )?(weight|difficulty)"
 )
 """Pattern for names of columns that describe a sample or a run, such as ``fold``."""
+
+_OPINIONS = re.compile(r"\b(judge?\w*|verdict|grade|rating|score|eval\w*|valid|approved)\b")
+"""Pattern for words in the name of a field which say that it has an opinion of an answer."""
+
+_VARIANTS = re.compile(r"\b(no|without|before|tta|ema|swa|baseline|second|old|alt)\b")
+"""Pattern for words which say that a field has other answers than the usual ones."""
+
+_STEPS = "batch|step|iter(ation)?|epoch|fold|split|(data)?loader|rank|shard"
+"""Pattern for what the loop of a script counts."""
+
+_CLASSES_OR_STEPS = re.compile(
+    rf"(.* )?(true|truth|gt|gold|actual|target|pred[a-z]*|argmax|top ?\d|label|class|category"
+    rf"|{_STEPS})( [a-z]+)? (ids?|idx|names?|number|nr)"
+)
+"""Pattern for names that end like ids, but are of classes or of a loop, such as ``batch_idx``."""
+
+_SAMPLES = re.compile(
+    r"(u|gu)?ids?|(.* )?(sample|image|img|file|path|patient|subject|question|prompt|query|text"
+    r"|item|problem|sentence|doc(ument)?|url|case|example|video|clip)s?( ?(ids?|idx|names?|path"
+    r"|number|nr|text))?"
+)
+"""Pattern for names which say that a column has samples, unlike ``breed_name`` or ``index``."""
+
+_THE_ANSWERS = re.compile(r"pred\w*|y|hat|top1?|1|guess|model|label|class|ids?|idx|index|name")
+"""Pattern for the words in a name such as ``y_pred_class``, which tell it from no other answers."""
 
 
 _CACHED_NAMES = 1 << 14
@@ -157,6 +185,57 @@ def names_samples(name: str) -> bool:
     """
     words = words_of(name)
     return role_by_name(name) is ColumnRole.SAMPLE or _QUESTIONS.fullmatch(words) is not None
+
+
+def names_classes_or_steps(name: str) -> bool:
+    """Return whether a name like ``true_name`` or ``batch_idx`` only ends as ids do."""
+    words = words_of(name)
+    return _CLASSES_OR_STEPS.fullmatch(words) is not None and not _SAMPLES.fullmatch(words)
+
+
+def says_what_samples_are(name: str) -> bool:
+    """Return whether a name is like ``image_id`` or ``id``, and not like ``index``."""
+    return _SAMPLES.fullmatch(words_of(name)) is not None
+
+
+def is_step(name: str) -> bool:
+    """Return whether a name, such as ``batch_idx`` or ``epoch``, is that of a loop's counter."""
+    counter = rf"(global )?({_STEPS})( (ids?|idx|index|i|number|nr|no|num))?|.* in batch"
+    return re.fullmatch(counter, words_of(name)) is not None
+
+
+def is_prediction(name: str) -> bool:
+    """Return whether a name says that a model has made the column; ``answer`` can be true too."""
+    return role_by_name(name) is ColumnRole.PREDICTION and words_of(name) != "answer"
+
+
+def is_variant(name: str) -> bool:
+    """Return whether a name, such as ``pred_no_tta``, suggests a prediction beside the main one."""
+    return _VARIANTS.search(words_of(name)) is not None
+
+
+def judges_answers(name: str) -> bool:
+    """Return whether a name, such as ``grade``, suggests a judge's opinion of a prediction."""
+    return _OPINIONS.search(words_of(name)) is not None or marks_right_answers(name)
+
+
+def is_the_prediction(name: str, task: str = "") -> bool:
+    """Return whether a name is like ``y_pred``, and not like ``pred_no_tta`` or ``baseline``.
+
+    The name can mention the ``task``, as ``predicted_species`` does.
+    """
+    words = [word for word in words_of(name).split() if word not in words_of(task).split()]
+    return bool(words) and (has_answers(name) or all(map(_THE_ANSWERS.fullmatch, words)))
+
+
+def is_usual_name(cell: str, given: Collection[str | None] = ()) -> bool:
+    """Return whether a cell is rather a column's name than a title, such as ``Dataset name``.
+
+    The names that the user has ``given`` count too.
+    """
+    is_key = names_samples(cell) and " " not in cell.lstrip("# ")
+    is_usual = (is_key or role_by_name(cell) in ALL_LABELS) and not cell.endswith(":")
+    return bool(cell) and (cell in given or is_usual)
 
 
 def has_options(name: str) -> bool:
