@@ -1,19 +1,30 @@
 """Find *bystanders*: columns of numbers that describe the samples or the run, and never vote.
 
-Examples are a fixed reward, the difficulty of each task, and the fold of a cross-validation.
+Examples are a fixed reward, the difficulty of each task, a fold, and the number of a batch.
 """
 
 from collections.abc import Iterator, Sequence
+from math import comb
+from typing import NamedTuple
 
 import numpy as np
 
 from poqi_runner.formats.cells import as_numbers
 from poqi_runner.formats.coded import Coded, are_distinct, first_rows, texts_of
-from poqi_runner.formats.table import Column, Table, thinned
+from poqi_runner.formats.header import is_unnamed
+from poqi_runner.formats.table import Column, Rows, Table, thinned
 from poqi_runner.guessing.groups import with_common_sums
 from poqi_runner.guessing.layout import SharedColumns
-from poqi_runner.guessing.statistics import agreements, rows_of
-from poqi_runner.kinds.checks import SIGNIFICANT
+from poqi_runner.guessing.statistics import (
+    agreements,
+    kind_of_cells,
+    one_hot,
+    pooled_votes,
+    rows_of,
+)
+from poqi_runner.guessing.votes import votes_in
+from poqi_runner.kinds.checks import SIGNIFICANT, kappa
+from poqi_runner.reading.answers import ModelAnswers, most
 from poqi_runner.reading.names import (
     ANSWERS,
     MEASURES,
@@ -23,6 +34,8 @@ from poqi_runner.reading.names import (
     is_bookkeeping,
     is_fold,
     is_model,
+    is_name,
+    is_step,
     names_samples,
     words_of,
 )
@@ -49,6 +62,7 @@ def find_bystanders(shared: SharedColumns) -> frozenset[str]:
         found = [*_find_by_name(table, shared)]
     else:
         found = [*_find_by_layout(shared), *_find_folds(shared)]
+    found += _find_steps(shared)
     return frozenset(found and {*found} - _list_classes(shared))
 
 
@@ -104,18 +118,80 @@ def _list_free_columns(shared: SharedColumns) -> list[str]:
 def _find_by_name(table: Table, shared: SharedColumns) -> Iterator[str]:
     """Yield the bystanders beside a column for each model.
 
-    Only its name tells such a column from a bad model.  One that agrees with a model is a model.
+    Only its name tells such a column from a bad model.  One that agrees like a model is a model.
     """
     numbers = [name for name in _list_free_columns(shared) if shared.cell_kinds[name] != "text"]
     if not (named := [*filter(is_bookkeeping, numbers)]):
         return
     excluded = {*named, *called_true(numbers)}
-    others = [rows_of([table.scalars[name]]) for name in numbers if name not in excluded]
+    others = [table.scalars[name] for name in numbers if name not in excluded]
     for name in named if len(others) > 1 else ():
-        own = rows_of([table.scalars[name]])
-        agreeing = sum(agreements([own, one])[0] > SIGNIFICANT for one in others[:_MOST_COLUMNS])
-        if agreeing < 2 or not np.ptp(own):
+        if not compare_with_voters(table.scalars[name], others).is_like_a_model:
             yield name
+
+
+class Likeness(NamedTuple):
+    """How much a column of numbers is like the columns of models.
+
+    Attributes:
+        can_vote: True if it varies, and has their classes, or fractions in their range.
+        is_like_a_model: True if it agrees with them at least half as well as they do, or surely.
+        is_sure: True if chance does not explain its agreement.
+    """
+
+    can_vote: bool = False
+    is_like_a_model: bool = False
+    is_sure: bool = False
+
+
+def compare_with_voters(column: Column, others: Sequence[Column]) -> Likeness:
+    """Compare a column with those ``others`` that have its kind of numbers."""
+    own, has_fractions = rows_of([column]), kind_of_cells([column]) == "fraction"
+    values = {*own[~np.isnan(own)].tolist()}
+    alike = [one for one in others if (kind_of_cells([one]) == "fraction") == has_fractions]
+    alike = alike[:_MOST_COLUMNS]
+    if not has_fractions:  # Other numbers describe the samples, or are those of batches.
+        alike = [one for one in alike if _share_classes(values, {*rows_of([one]).ravel().tolist()})]
+    if len(values) < 2 or len(alike) < 2:
+        return Likeness()
+    if has_fractions:
+        numbers = [np.nan_to_num(rows_of([one]), posinf=0, neginf=0) for one in (column, *alike)]
+        outputs = [(one - one.mean()) / (one.std() or 1) for one in numbers]
+        can_vote = all(map(_are_shares, numbers)) or not any(map(_are_shares, numbers))
+    else:
+        rows = thinned(np.arange(column.shape[0]))
+        outputs, can_vote = one_hot([votes_in(one).take(rows) for one in (column, *alike)]), True
+    flat = np.stack([(one - one.mean(axis=0)).ravel() for one in outputs])
+    products, count = flat @ flat.T, len(alike)
+    ours, theirs = products[0, 1:].mean(), np.triu(products[1:, 1:], 1).sum() / comb(count, 2)
+    is_sure = sum(agreements([outputs[0], one])[0] > SIGNIFICANT for one in outputs[1:]) > 1
+    # Any weight lies in the range of probabilities, so that alone leaves no doubt.
+    can_vote = can_vote and not (has_fractions and 4 * ours < theirs)
+    is_close = can_vote and 2 * ours >= max(theirs, 0) and not is_fold(column.name)
+    return Likeness(can_vote, is_sure or bool(is_close), is_sure or agreements(outputs)[0] > 2)
+
+
+def _share_classes(ours: set[float], theirs: set[float]) -> bool:
+    count = max(len(ours), len(theirs))
+    # Of many classes, models share only those of the samples on which both are right.
+    return (10 if count > 10 else 3) * len(ours & theirs) > count or ours <= theirs
+
+
+def _are_shares(numbers: Rows) -> bool:
+    return bool(0 <= numbers.min() <= numbers.max() <= 1)
+
+
+def _find_steps(shared: SharedColumns) -> list[str]:
+    """Return the columns that count the batches of a loop, unless they may name the samples."""
+    table, kinds = shared.group[0], shared.cell_kinds
+    steps = [name for name in kinds if kinds[name] in ("whole", "binary") and is_step(name)]
+    steps = [name for name in steps if (np.diff(rows_of([table.scalars[name]])[:, 0]) >= 0).all()]
+    if not steps or {*_list_free_columns(shared)} <= {*steps}:
+        return []
+    keys = (name for name in _list_possible_keys(shared) if not is_name(name) and name not in steps)
+    has_key = any(table.scalars[name].is_distinct for name in keys if not is_unnamed(name))
+    # In a table with a row for each class, the step can be the sample.
+    return steps if has_key or "fraction" not in kinds.values() else []
 
 
 def _find_folds(shared: SharedColumns) -> list[str]:
@@ -124,9 +200,29 @@ def _find_folds(shared: SharedColumns) -> list[str]:
         name
         for name, kind in shared.cell_kinds.items()
         if kind == "whole" and is_fold(name)
-        if words_of(name).split()[0] != "fold" or len(shared.texts(name)) <= _MOST_FOLDS
+        if words_of(name).split()[0] != "fold" or not _has_votes(name, shared)
     ]
     return folds if {*_list_free_columns(shared)} - {*folds} - shared.equal_columns else []
+
+
+def _has_votes(name: str, shared: SharedColumns) -> bool:
+    """Return whether a column has many classes, or two files mostly agree in it.
+
+    Two splits into folds are the same, or unrelated.
+    """
+    if len(shared.texts(name)) > _MOST_FOLDS:
+        return True
+    first, *others = tables = shared.group[:4]
+    keys = [key for key in _list_possible_keys(shared) if first.scalars[key].is_distinct]
+    if not others or (not keys and len({table.rows for table in tables}) > 1):
+        return False
+
+    def list_votes(table: Table) -> ModelAnswers:
+        samples = table.scalars[keys[0]].texts if keys else None
+        return ModelAnswers("", "answer", table.scalars[name].texts, samples=samples)
+
+    agreed = [kappa(*pooled_votes([list_votes(first), list_votes(one)])) for one in others]
+    return most(one > 0 for one in agreed) and most(one < 1 for one in agreed)
 
 
 def _find_by_layout(shared: SharedColumns) -> list[str]:

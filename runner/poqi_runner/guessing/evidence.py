@@ -24,7 +24,7 @@ from poqi_runner.guessing.layout import LayoutError, Objection, Rival
 from poqi_runner.guessing.named_truth import is_rival_task
 from poqi_runner.guessing.repeated_votes import is_copied, predict_column
 from poqi_runner.guessing.rivals import crowd_in, fields_beside_copies, has_key_pair, other_fields
-from poqi_runner.guessing.samples import other_keys
+from poqi_runner.guessing.samples import ROWS, other_keys
 from poqi_runner.guessing.shared_names import different_names
 from poqi_runner.guessing.statistics import (
     compete,
@@ -32,11 +32,15 @@ from poqi_runner.guessing.statistics import (
     kind_of_cells,
     pooled_votes,
 )
+from poqi_runner.guessing.unanimous import votes_passed_over
 from poqi_runner.guessing.voters import (
     all_doubled,
+    doubtful_voters,
     follows,
     has_lists,
     kappa_of,
+    ranked_columns,
+    ranked_models,
     raw_voters,
     several_voters_in_a_file,
     single_raw_voters,
@@ -55,6 +59,7 @@ from poqi_runner.kinds.checks import (
 )
 from poqi_runner.kinds.classes.scores import ONE_NUMBER, looked_at, sum_to
 from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.kinds.repeated_names import are_names_of_samples
 from poqi_runner.reading.answers import ModelAnswers, most
 from poqi_runner.reading.names import (
     ANSWERS,
@@ -62,6 +67,9 @@ from poqi_runner.reading.names import (
     SCORES,
     ColumnRole,
     called_true,
+    is_prediction,
+    is_step,
+    judges_answers,
     names_samples,
     role_by_name,
     words_of,
@@ -125,7 +133,8 @@ def _about_fields(found: Found, table: Table, request: ReadRequest) -> Iterator[
     # A status such as "rejected" can be more frequent, but then the voters do not agree on it.
     is_noise = share <= 3 * _RARE and not kappa(samples, labels)
     is_steady = bool(steady) or share <= _RARE or is_noise
-    yield votes_beside_guess(found, table, request)
+    yield ranked_columns(found, table) if request.kind != "texts" else None
+    yield votes_beside_guess(found, table, request) or votes_passed_over(found, table, request)
     if not request.models_in:
         yield _crowd(found, table)
     yield _one_model(found, table, request) or _likelier_field(found, models)
@@ -144,7 +153,7 @@ def _about_fields(found: Found, table: Table, request: ReadRequest) -> Iterator[
     yield raw_voters(found)
     if len(found.files.tables) == 1 and not any(part.model for part in found.schemas):
         yield two_series(models)
-        yield _repeated_ids(found, table) if not request.parts[0].sample else None
+        yield from doubtful_voters(found, table)
     if steady and (share or _unused(found, table)):
         yield Objection(f"most voters never vary: {first_of(steady, 5)}; they may not be models")
     elif is_noise and share <= _RARE and _unused(found, table):
@@ -156,11 +165,15 @@ def _has_choices(schema: Schema) -> bool:
     return bool(schema.tags) or schema.values[0].endswith("/0")
 
 
-def _repeated_ids(found: Found, table: Table) -> Objection | None:
+def _repeated_ids(found: Found, reading: LoadedAnswers, table: Table) -> Objection | None:
     """Doubt that each row of a wide table is a sample, if the likeliest names of samples repeat."""
     names = [name for name in table.scalars if found.used.get(name) in ("", "sample")]
     names = [name for name in names if names_samples(name) and not is_unnamed(name)]
-    ids = {len(table.scalars[name].texts.values): name for name in names}
+    ids = {
+        len(cells.values): name
+        for name in names
+        if are_names_of_samples(name, texts_of(cells := table.scalars[name].texts, ROWS), reading)
+    }
     if len(found.models) < 2 or not _FEWEST_SAMPLES / 2 <= max(ids, default=0) < 0.9 * table.rows:
         return None
     return Objection(
@@ -177,7 +190,10 @@ def _about_answers(
     if not (request.kind or request.classes or reading.truth):
         if doubt := _not_scores(found, models, table):
             raise AmbiguousKindError(doubt, ("probabilities", "logits", "numbers"))
+    if len(found.files.tables) == 1 and not any(part.model for part in found.schemas):
+        yield _repeated_ids(found, reading, table) if not request.parts[0].sample else None
     yield fields_as_samples(found, reading, table) or longer_field(found, reading, table)
+    yield ranked_models(found, reading)
     yield all_doubled(found, reading.copies)
     yield _computed_model(found, models)
     yield _no_vote(found, reading, table, request.kind)
@@ -217,8 +233,9 @@ def _crowd(found: Found, table: Table) -> Objection | None:
     best = max((crowd.agreement[name] for name in crowd.answers if name in voters), default=0)
     if 2 * agreed < best or not (agreed or best):
         return Objection(doubt, [*crowd.rivals(found.files)])
-    advice = f"if these are workers, add {setting('model', crowd.worker)}"
-    return Objection(f"{doubt}; {advice}") if best else None
+    if not best or any(map(is_step, (crowd.worker, *crowd.task))):  # Batches form a table too.
+        return None
+    return Objection(f"{doubt}; if these are workers, add {setting('model', crowd.worker)}")
 
 
 def _says(words: re.Pattern[str], paths: Iterable[str]) -> bool:
@@ -425,8 +442,13 @@ def _no_vote(
             return Objection(doubt)
     is_own = len(found.files.models) > 1 or (bool(found.schemas[0].model) and not is_described)
     if are_votes and unused and is_own and len(pairs) == len(np.unique(sample)):
-        doubt = f"all models have the same answers in {values[0]}, which may be the true labels"
-        return Objection(doubt, [*other_fields(found, takes_texts=True)])
+        doubt = f"all models have the same answers in {values[0]}"
+        rivals = [*other_fields(found, takes_texts=True)]
+        if not is_prediction(values[0]):
+            return Objection(f"{doubt}, which may be the true labels", rivals)
+        if not any(judges_answers(one.schemas[0].values[0]) for one in rivals):
+            rivals = rivals and [Rival("as guessed", found.schemas), *rivals]
+        return Objection(f"{doubt}, but not in other fields", rivals) if rivals else None
     if rivals := fields_beside_copies(found):
         doubt = f"many models have the same answers in {values[0]}, which may be the true labels"
         return Objection(doubt, rivals)

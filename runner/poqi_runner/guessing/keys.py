@@ -21,6 +21,7 @@ from poqi_runner.reading.names import (
     ColumnRole,
     is_model,
     is_name,
+    names_classes_or_steps,
     names_samples,
     role_by_name,
 )
@@ -256,7 +257,8 @@ def sample_columns(
     repeated = [
         name
         for name in names
-        if _is_called_sample(name, own[0]) and not most(name in one for one in unique)
+        if _is_called_sample(name, own[0]) and not names_classes_or_steps(name)
+        if not most(name in one for one in unique)
     ]
     if ranks:
         best = min(ranks, key=ranks.__getitem__)

@@ -128,7 +128,9 @@ class SharedColumns:
             answers.
         cell_kinds: the kind of cells in each column, as
             :func:`~poqi_runner.guessing.statistics.kind_of_cells` returns it.
-        bystanders: the columns of numbers that only describe the samples or the run.
+        bystanders: the columns of numbers that only describe the samples or the run, and those of
+            a model's second and further choices.
+        first_choices: the columns with the best class of a model, beside its further choices.
         fractional: the columns that contain non-integers, and so can be scores.
         groupings: the candidate ways to group the columns by model.
     """
@@ -141,6 +143,7 @@ class SharedColumns:
     equal_columns: frozenset[str] = frozenset()
     cell_kinds: Mapping[str, str] = field(default_factory=dict)
     bystanders: frozenset[str] = frozenset()
+    first_choices: tuple[str, ...] = ()
     fractional: tuple[str, ...] = ()
     groupings: tuple[Grouping, ...] = ()
     _texts: dict[str, frozenset[str]] = field(default_factory=dict, init=False)

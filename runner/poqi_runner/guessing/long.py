@@ -12,7 +12,7 @@ from typing import NamedTuple
 import numpy as np
 
 from poqi_runner.arrays import AnyArray
-from poqi_runner.formats.cells import as_numbers
+from poqi_runner.formats.cells import as_numbers, decimals
 from poqi_runner.formats.coded import Coded, Indices, are_distinct, first_rows, occurrences
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import ROWS_LOOKED_AT, Rows, Table, some_rows, thinned
@@ -27,6 +27,7 @@ from poqi_runner.guessing.layout import (
 )
 from poqi_runner.guessing.statistics import (
     argmax_of,
+    as_probabilities,
     common_variance,
     compete,
     constant_sum,
@@ -42,7 +43,7 @@ from poqi_runner.reading.names import (
     role_by_name,
 )
 from poqi_runner.reading.schema import Schema
-from poqi_runner.reading.spelling import are_consecutive
+from poqi_runner.reading.spelling import are_consecutive, is_file_name
 
 _FEW = 15
 """Number of rows above which a pattern in the scores counts.
@@ -175,6 +176,8 @@ def _pivoted(grid: _Grid, name: str, table: Table, shared: SharedColumns) -> Tab
     if ROWS_SUM_UP not in facts:
         if _has_samples(grid, looked_at, table, shared) or _is_fixed(grid, scores):
             return None
+        if grid.samples == ("",) and _are_confidences(looked_at):
+            return None
     hints = (role_by_name(grid.label) in ALL_LABELS) + (not grid.classes[0].isdigit())
     hints += any(role_by_name(one or "id") is ColumnRole.SAMPLE for one in grid.samples)
     shown = " and ".join(one or "the order of the rows" for one in grid.samples)
@@ -201,6 +204,14 @@ def _has_samples(grid: _Grid, rows: Rows, table: Table, shared: SharedColumns) -
     has_key = any(names_samples(n) and not is_unnamed(n) and one.is_distinct for n, one in columns)
     are_rows = has_key and grid.samples == ("",) and 0 <= rows.min() <= rows.max() <= 1
     return bool(are_rows) or any(map(is_model, grid.samples))
+
+
+def _are_confidences(rows: Rows) -> bool:
+    """Return whether no class is ever unlikely, as if each row had the best class of a sample.
+
+    On a sorted test set, perfect models name the classes as regularly as a row for each class does.
+    """
+    return bool(((rows >= 1 / (rows.shape[1] + 2)) & (rows <= 1)).mean() > 0.98)
 
 
 def _is_fixed(grid: _Grid, scores: AnyArray) -> bool:
@@ -259,7 +270,11 @@ def layouts_with_number_in_each_row(
         if other not in keys
     }
     answer_columns = [other for other in other_columns if role_by_name(other) in MODEL_LABELS]
-    if not answers and not answer_columns:
+    has_files = any(
+        columns[other].is_distinct and is_file_name(str(cells[0]))
+        for other, cells in other_columns.items()
+    )
+    if not answers and not answer_columns and not has_files:  # A file is a whole sample.
         true = [
             cells
             for other, cells in other_columns.items()
@@ -271,10 +286,8 @@ def layouts_with_number_in_each_row(
             yield from _in_one_sample(
                 Schema(answer=paths_of(other), scores=paths_of(name)), values, shared
             )
-    # A confidence can also be a log-probability or a percentage.
-    least, greatest = np.nanquantile(values, [0.02, 0.98], method="nearest")  # Some may be invalid.
-    least, greatest = np.exp([least, greatest]) if greatest <= 0 else (least, greatest)
-    least, greatest = (least / 100, greatest / 100) if 1 < greatest <= 100 else (least, greatest)
+    # Some confidences may be invalid.
+    least, greatest = np.nanquantile(as_probabilities(values), [0.02, 0.98], method="nearest")
     for other, texts in answers.items():
         # The top of K classes has a probability of at least 1/K.  K is padded by 2, because classes
         # that never win are missing from the labels.
@@ -341,11 +354,25 @@ def _one_after_the_other(
         if any((cells[::classes] != cells.reshape(-1, classes).T).any() for cells in true):
             continue
         rows = values.reshape(-1, classes)
+        if _take_turns(some_rows(rows)):
+            continue
         if constant_sum(some_rows(rows)) and not is_ranked(some_rows(rows), ()):
             what = "all classes of a sample one after the other"
             schema = Schema(scores=paths_of(name), width=classes)
             yield TableLayout.of_scores(what, schema, [some_rows(rows)], {ROWS_SUM_UP})
             return
+
+
+def _take_turns(rows: Rows) -> bool:
+    """Return whether rows add up only because samples of each class take turns, as 0, 1, 0, 1 do.
+
+    Good models then have their high score in the same place of each row, and no exact sums.
+    """
+    rows = rows[np.isfinite(rows).all(axis=1)]
+    if len(rows) < _FEW // 2 or np.bincount(rows.argmax(axis=1)).max() < 0.9 * len(rows):
+        return False
+    rounding = rows.shape[1] * max(0.5 * 10.0 ** -decimals(rows), 1e-6)
+    return bool((abs(rows.sum(axis=1) - 1) > rounding).mean() > 0.2) and rows.max() <= 1
 
 
 def _in_one_sample(schema: Schema, values: Rows, shared: SharedColumns) -> Iterator[TableLayout]:

@@ -1,8 +1,8 @@
 """Guess a schema if the models have a column of the name that the user gives for the true labels.
 
 If all models share that column, it is a copy of the true labels.  So it is if half of them do, and
-another field predicts it: the other copies are outdated.  Otherwise it may have their answers to
-the task that the user has named, and no other task may take its place.
+a field that is called like their answers predicts it: the other copies are outdated.  Otherwise it
+may have their answers to the task that the user has named, and no other task may take its place.
 """
 
 from collections.abc import Sequence
@@ -37,6 +37,9 @@ from poqi_runner.reading.names import (
     SCORES,
     ColumnRole,
     has_answers,
+    is_prediction,
+    is_the_prediction,
+    is_variant,
     role_by_name,
     words_of,
 )
@@ -71,11 +74,17 @@ def propose_for_task(
     is_compared = is_compared and (own is None or own.schemas[0].model == guess.schemas[0].model)
     compared = guess if is_compared else own
     if compared is None or not _differs(compared, column, hints):
+        if variants := [*filter(is_variant, _list_answer_fields(guess))]:
+            guess.files.warnings.append(
+                f"{variants[0]} votes, since all models have the same {column.name}; if that has "
+                f"their answers, name it with {setting('answer')}"
+            )
         return guess
     if _is_outdated_copy(guess, column, hints):
         guess.files.warnings.append(
-            f"the models' own {column.name} differs between them; it is taken for copies of the "
-            "true labels, of which some are outdated, and does not vote"
+            f"the models' own {column.name} differs between them, and does not vote beside "
+            f"{first_of(_list_answer_fields(guess), 3)}; if it has their answers, and not the true "
+            f"labels, name it with {setting('answer')}"
         )
         return guess
     return _settle(column, own, guess, files, hints)
@@ -233,8 +242,12 @@ def _may_be_same_task(found: Found, column: Column, request: ReadRequest) -> boo
         return False
     if not _list_true_columns(found.files).isdisjoint(fields):
         # The file of true labels can have another task, or the answers of an earlier model.
+        path = path_of(column.name)
         return _looks_like_copy(found, column, request) and (
-            _has_answers_by_name(found, column) or is_copied(found.models, path_of(column.name))
+            _has_answers_by_name(found, column)
+            or (
+                is_copied(found.models, path) and predict_column(found.models, path, is_strict=True)
+            )
         )
     if all(map(_is_called_output, fields)):
         return True
@@ -246,14 +259,20 @@ def _may_be_same_task(found: Found, column: Column, request: ReadRequest) -> boo
 
 def _is_outdated_copy(found: Found, column: Column, request: ReadRequest) -> bool:
     """Return whether a column has true labels for sure, and the reading is of no other task."""
-    fields = _list_answer_fields(found)
-    may_be_task = not _list_true_columns(found.files).isdisjoint(fields)
     return (
-        column.name not in fields
-        and (not may_be_task or _has_answers_by_name(found, column))
+        column.name not in _list_answer_fields(found)
+        and _has_main_answers(found, column)
         and is_copied(found.models, path_of(column.name))
         and _looks_like_copy(found, column, request)
     )
+
+
+def _has_main_answers(found: Found, column: Column) -> bool:
+    """Return whether a reading has scores or ``pred``, and not a variant like ``pred_ema``."""
+    if found.schemas[0].role == "scores":
+        is_task = not _list_true_columns(found.files).isdisjoint(_list_answer_fields(found))
+        return not is_task or _has_answers_by_name(found, column)
+    return all(is_the_prediction(name, column.name) for name in _list_answer_fields(found))
 
 
 def _has_answers_by_name(found: Found, column: Column) -> bool:
@@ -269,18 +288,13 @@ def _looks_like_copy(found: Found, column: Column, request: ReadRequest) -> bool
     models, path = found.models, path_of(column.name)
     if not _may_be_copy(column, request):
         return False
-    is_called = all(map(_is_prediction, _list_answer_fields(found)))
+    is_called = all(map(is_prediction, _list_answer_fields(found)))
     if request.kind in ("numbers", "texts", "multilabel"):
         return is_called or (_has_answers_by_name(found, column) and is_copied(models, path))
     if not (is_called or predict_column(models, path)):
         return False
     agreed = kappa(*pooled_votes(list_voters(models, path)))
     return agreed > kappa(*pooled_votes(models)) or is_copied(models, path)
-
-
-def _is_prediction(name: str) -> bool:
-    # A task can be called "answer".
-    return role_by_name(name) is ColumnRole.PREDICTION and words_of(name) != "answer"
 
 
 def _scores_classes(model: ModelAnswers, column: Column) -> bool:
@@ -308,25 +322,20 @@ def _settle(
     rivals = [Rival(f"if {column.name} has the answers", own.schemas)] if own else []
     if guess is not None and _may_be_same_task(guess, column, hints):
         fields = first_of(_list_answer_fields(guess), 3)
-        place = 0 if _looks_like_copy(guess, column, hints) else len(rivals)
+        is_likelier = _has_main_answers(guess, column) and _looks_like_copy(guess, column, hints)
+        place = 0 if is_likelier else len(rivals)
         rivals.insert(place, Rival(f"if the answers are in {fields}", guess.schemas))
     elif own is not None:
         tasks = _list_true_columns(own.files)
         others = [name for name, key in own.used.items() if not key and name not in tasks]
         others = [name for name in others if role_by_name(name) is not ColumnRole.SAMPLE]
-        if not _may_be_copy(column, hints):
+        if not (others and _may_be_copy(column, hints)):
             return own
-        if not others:
-            own.files.warnings.append(
-                f"the models' own {column.name} differs between them, and so votes; if it has "
-                f"copies of the true labels, name the answers with {setting('answer')}"
-            )
-            return own
-        place = 0 if is_copied(own.models, path_of(column.name)) else len(rivals)
-        rivals[place:place] = (
-            Rival(f"if the answers are in {name}", usecols=(name,))
-            for name in filter(_is_called_output, others)
-        )
+        are_copies = is_copied(own.models, path_of(column.name))
+        for name in filter(_is_called_output, others):
+            is_likelier = are_copies and is_the_prediction(name, column.name)
+            rival = Rival(f"if the answers are in {name}", usecols=(name,))
+            rivals.insert(0 if is_likelier else len(rivals), rival)
     table = next(one for one in files.tables if column in one.columns)
     raise LayoutError(_describe_doubt(column.name), table, rivals)
 

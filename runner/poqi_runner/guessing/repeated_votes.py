@@ -32,13 +32,18 @@ def repeats_votes(cells: Coded, model: ModelAnswers) -> bool:
     )
 
 
-def predict_column(models: Sequence[ModelAnswers], path: str) -> bool:
-    """Return whether the models' votes agree with a column of their tables beyond chance."""
+def predict_column(models: Sequence[ModelAnswers], path: str, *, is_strict: bool = False) -> bool:
+    """Return whether the models' votes agree with a column of their tables beyond chance.
+
+    If ``is_strict``, they must do so as well as with each other.  The answers to a related task
+    do not.
+    """
     columns = ((one.field(path), one) for one in _choose_largest(models))
     found = (_pair_with_votes(cells, one) for cells, one in columns if cells is not None)
     pairs = np.hstack([np.zeros((2, 0), np.int64), *(own for own in found if own is not None)])
     labels = np.unique(pairs.ravel(), return_inverse=True)[1]
-    return bool(pairs.size and kappa(np.tile(np.arange(pairs.shape[1]), 2), labels))
+    agreed = kappa(np.tile(np.arange(pairs.shape[1]), 2), labels) if pairs.size else 0
+    return agreed > 0 and not (is_strict and agreed < kappa(*pooled_votes(models)))
 
 
 def _pair_with_votes(cells: Coded, model: ModelAnswers) -> Indices | None:

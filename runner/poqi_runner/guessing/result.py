@@ -24,6 +24,7 @@ from poqi_runner.guessing.questions import as_question, asked
 from poqi_runner.guessing.repeated_votes import are_mostly_copies
 from poqi_runner.guessing.rivals import crowd_in, fields_beside_copies, is_turned, other_fields
 from poqi_runner.guessing.shared_names import different_names
+from poqi_runner.guessing.voters import ranked_models
 from poqi_runner.guessing.votes_in_ids import check_records_for_votes, votes_without_guess
 from poqi_runner.kinds.assembly import Found, assembled
 from poqi_runner.kinds.outputs import LoadedAnswers
@@ -78,6 +79,8 @@ def guessed(files: GivenFiles, request: ReadRequest, unread: int = 0) -> LoadedA
             rivals = [*rivals, *crowd.rivals(files)] if found else [*crowd.rivals(files), *rivals]
         offers = _offers(rivals, files, request, keys)
         raise asked(str(question), question.table, files, offers) from None
+    if not is_open and (doubt := ranked_models(found, reading)):
+        reading = reading.with_warning(doubt.reason)
     first, *others = files.tables
     if first.is_file:  # The caller has the objects behind other tables.
         reading = with_doubt_about_models(reading, request, None if others else first.document)

@@ -31,6 +31,8 @@ from poqi_runner.reading.files import GivenFiles
 from poqi_runner.reading.names import (
     called_true,
     is_model,
+    is_prediction,
+    is_the_prediction,
     marks_right_answers,
     names_samples,
     role_by_name,
@@ -81,7 +83,10 @@ def fields_beside_copies(found: Found) -> list[Rival]:
     unused = [name for name, key in found.used.items() if not key]
     if not (is_one_field and unused and are_mostly_copies(models)):
         return []
-    paths = paths_of(*{*unused} - {*called_true(unused)})
+    # Perfect models are equal too, so only the names tell their answers from copies.
+    if is_prediction(schema.values[0]):
+        return []
+    paths = paths_of(*filter(is_the_prediction, {*unused} - {*called_true(unused)}))
     return [
         rival
         for rival in other_fields(found)

@@ -12,6 +12,7 @@ from poqi_runner.formats.table import Column, Rows
 from poqi_runner.guessing.bystanders import find_bystanders
 from poqi_runner.guessing.groups import Grouping, groupings
 from poqi_runner.guessing.layout import SharedColumns
+from poqi_runner.guessing.ranks import Ranks, find_ranks
 from poqi_runner.guessing.statistics import constant_sum, is_descending, kind_of_cells, rows_of
 from poqi_runner.guessing.votes import have_votes
 from poqi_runner.reading.names import (
@@ -34,7 +35,9 @@ def with_groupings(shared: SharedColumns) -> SharedColumns:
     tables = [table.scalars for table in shared.group]
     cell_kinds = {name: kind_of_cells([each[name] for each in tables]) for name in tables[0]}
     shared = replace(shared, cell_kinds=cell_kinds)
-    shared = replace(shared, bystanders=find_bystanders(shared))
+    ranks = _find_named_ranks(shared)
+    bystanders = find_bystanders(shared) | {*ranks.lower}
+    shared = replace(shared, bystanders=bystanders, first_choices=ranks.first)
     if shared.options.kind in ("votes", "texts", "numbers", "multilabel"):
         return shared
     for name, cell_kind in cell_kinds.items():
@@ -46,6 +49,13 @@ def with_groupings(shared: SharedColumns) -> SharedColumns:
     if len(numbers) < 2:
         return shared
     return replace(shared, groupings=_groupings_of(numbers, shared, tables))
+
+
+def _find_named_ranks(shared: SharedColumns) -> Ranks:
+    if shared.options.usecols or shared.options.kind in ("numbers", "multilabel", "texts"):
+        return Ranks()
+    ranks = find_ranks(shared.group[0].scalars)
+    return ranks if ranks.are_named else Ranks()
 
 
 def _score_columns(
@@ -115,7 +125,7 @@ def _possible_counts(names: Sequence[str], shared: SharedColumns) -> Iterator[st
         if shared.cell_kinds[name] not in ("whole", "binary") or role_by_name(name) is not None:
             continue
         is_index = has_header and is_unnamed(name)
-        if not (is_index or is_model(name) or names_samples(name)):
+        if not (is_index or is_model(name) or names_samples(name) or name in shared.first_choices):
             yield name
 
 

@@ -23,12 +23,10 @@ from poqi_runner.reading.answers import Complaints, ModelAnswers, most
 from poqi_runner.reading.names import ALL_LABELS, COSTS, names_samples, role_by_name, words_of
 from poqi_runner.reading.paths import path_of
 from poqi_runner.reading.schema import Schema, written
-from poqi_runner.reading.spelling import file_stem
+from poqi_runner.reading.spelling import file_stem, is_file_name
 
 _FEWEST = 8
 """Number of different cells from which a column can have names, whatever its header."""
-
-_FILE = re.compile(r"\w\.[A-Za-z][A-Za-z0-9]{1,3}$")
 
 _STEM = r"([^/\\]+?)(?:\.\w+)?$"
 """Pattern for the name of a file without its folder and its ending."""
@@ -159,7 +157,7 @@ def _can_be_names(name: str, texts: Sequence[Sequence[str]]) -> bool:
 
 
 def _are_files(texts: Sequence[str]) -> bool:
-    return most(map(_FILE.search, texts[:_FEWEST]))
+    return most(map(is_file_name, texts[:_FEWEST]))
 
 
 def _are_paths(texts: Sequence[str]) -> bool:

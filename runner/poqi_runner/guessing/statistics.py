@@ -52,6 +52,14 @@ def argmax_of(rows: Rows) -> Indices:
     return (rows[:, 0] > (0.5 if is_share else 0)).astype(np.int64)
 
 
+def as_probabilities(confidences: Rows) -> Rows:
+    """Convert a flat array of confidences if they are log-probabilities or percentages."""
+    greatest = np.nanquantile(confidences, 0.98, method="nearest")  # Some may be invalid.
+    if greatest <= 0:
+        return np.exp(np.minimum(confidences, 1))
+    return confidences / 100 if 1 < greatest <= 100 else confidences
+
+
 def one_hot(votes: Sequence[Coded]) -> list[AnyArray]:
     """Encode the first votes of several models as scores, to measure how well they agree."""
     heads = [[text.casefold() for text in texts_of(cells, _MOST_ROWS)] for cells in votes]
@@ -91,7 +99,8 @@ def constant_sum(rows: Rows) -> float | None:
         if total <= 0 or len(rows) < fewest or np.ptp(rows, axis=0).max() == 0:
             return None
     else:
-        total = 1.0 if abs(total - 1) < 0.5 else 100.0
+        # Probabilities of 100 cats and 100 dogs add up to 100 too, but none of them exceeds 1.
+        total = 100.0 if abs(total - 1) >= 0.5 and rows.max() > 1 else 1.0
     return total if sum_to(total, rows) else None
 
 

@@ -9,10 +9,13 @@ import numpy as np
 
 from poqi_common.words import first_of
 from poqi_core.protocols.rules import most_faults
+from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
 from poqi_runner.formats.coded import Coded, texts_of
-from poqi_runner.formats.table import Column, Table
+from poqi_runner.formats.table import Column, Table, thinned
+from poqi_runner.guessing.bystanders import compare_with_voters
 from poqi_runner.guessing.layout import Objection, Rival, paths_of
+from poqi_runner.guessing.ranks import Ranks, find_ranks, find_ranks_by_cells
 from poqi_runner.guessing.statistics import (
     agreement_of_models,
     argmax_of,
@@ -24,9 +27,18 @@ from poqi_runner.guessing.statistics import (
 from poqi_runner.guessing.votes import are_shared, cells_of, columns_that_vote, votes_in
 from poqi_runner.kinds.assembly import Found
 from poqi_runner.kinds.checks import SIGNIFICANT, kappa
+from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.answers import ModelAnswers, most
-from poqi_runner.reading.names import are_called_voters, called_true, marks_right_answers, words_of
+from poqi_runner.reading.names import (
+    are_called_voters,
+    called_true,
+    is_bookkeeping,
+    is_fold,
+    marks_right_answers,
+    words_of,
+)
 from poqi_runner.reading.spelling import series_of
+from poqi_runner.votes import SparseVotes
 
 _COMPARED_ROWS = 10_000
 """Maximum number of rows in which a field is compared with a model's answers."""
@@ -129,6 +141,63 @@ def without(found: Found, *paths: str) -> Rival:
 def _with_voters(found: Found, names: Sequence[str]) -> Rival:
     keys = found.schemas[0]._replace(answer=paths_of(*names), scores=(), number=(), ignore=())
     return Rival(f"if the models are {first_of(names, 5)}", (keys,))
+
+
+def doubtful_voters(found: Found, table: Table) -> Iterator[Objection]:
+    """Suspect a column such as ``reward`` if too little shows whether it is a further model."""
+    names = {one.alias or one.name for one in found.models}
+    voters = [one for name, one in table.scalars.items() if name in names]
+    others = [one for one in voters if not is_bookkeeping(one.name)]
+    for name, column in table.scalars.items():
+        if not is_bookkeeping(name) or kind_of_cells([column]) in ("text", "nothing"):
+            continue
+        likeness = compare_with_voters(column, others)
+        advice = f"list the models with {setting(found.schemas[0].role)}"
+        if name in names and likeness.can_vote and not likeness.is_sure:
+            yield Objection(f"{name} votes, as it is like the models; if it is none, {advice}")
+        # Each unused column of a data frame gets a warning anyway.
+        elif table.is_file and not found.used.get(name) and likeness.can_vote and not is_fold(name):
+            doubt = f"{name} does not vote, as it agrees less than the models do"
+            yield Objection(f"{doubt}; if it is one, {advice}")
+
+
+def ranked_columns(found: Found, table: Table) -> Objection | None:
+    """Offer the first choices as voters if columns like ``vit_1`` and ``vit_2`` never agree."""
+    voters = [name for name, key in found.used.items() if key == "answer" and name in table.scalars]
+    if len(voters) < 2 or found.files.tables[1:] or found.schemas[0].role != "answer":
+        return None
+    ranks = find_ranks(table.scalars)
+    kept = [*ranks.first, *(name for name in voters if name not in (*ranks.first, *ranks.lower))]
+    if {*kept} == {*voters} or {*voters}.isdisjoint((*ranks.first, *ranks.lower)):
+        return None
+    return Objection(_describe_ranks(ranks), [_with_voters(found, kept)])
+
+
+def ranked_models(found: Found, reading: LoadedAnswers) -> Objection | None:
+    """Doubt models such as ``vit_top2`` that have files or rows of their own."""
+    votes, names = reading.answers.votes, reading.names
+    if reading.kind != "classes" or isinstance(votes, SparseVotes) or votes.ndim != 2:
+        return None
+
+    def list_cells(name: str) -> AnyArray:
+        own = thinned(votes[names.index(name)])
+        return np.where(own < 0, "", own.astype(str))
+
+    ranks = find_ranks_by_cells(names, list_cells)
+    paths = {one.name: one.path for one in found.models if one.path}
+    if not ranks.lower:
+        return None
+    if len({*paths.values()}) < len(found.models):
+        return Objection(f"{_describe_ranks(ranks)}; if so, leave them out")
+    places = (found.files.place_of(paths[name]) for name in ranks.lower if name in paths)
+    return Objection(_describe_ranks(ranks), [without(found, *places)])
+
+
+def _describe_ranks(ranks: Ranks) -> str:
+    return (
+        f"{first_of(ranks.lower, 5)} may be second or further choices, since they hardly ever "
+        f"agree with their namesakes, such as {ranks.first[0]}"
+    )
 
 
 def raw_voters(found: Found) -> Objection | None:
@@ -283,7 +352,7 @@ def _possible_voters(
     """Return the votes in the unused columns that have no other evident purpose."""
     scalars = table.scalars
     unused = [name for name, key in found.used.items() if not key and name in scalars]
-    named = {*called_true(unused), *filter(marks_right_answers, unused)}
+    named = {*called_true(unused), *filter(marks_right_answers, unused), *find_ranks(scalars).lower}
     scored = [one for one in models[:40] if one.role == "scores" and one.rows == table.rows]
     columns = {
         name: votes_in(scalars[name])

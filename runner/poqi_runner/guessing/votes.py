@@ -384,6 +384,11 @@ def _models_in_columns(
     groups = [_without_ids(group, table) for group in columns_that_vote(texts)]
     if shared.tables > 1:
         return groups
+    # On a few samples of many classes, models need not share their answers.
+    if len(ranked := {*shared.first_choices} & {*texts}) > 1:
+        joined = ranked.union(*(group for group in groups if not ranked.isdisjoint(group)))
+        groups = [group for group in groups if ranked.isdisjoint(group)]
+        groups.append([name for name in texts if name in joined])
     if options.kind == "texts" or options.named_answers or not groups:
         # Any two texts share some words, so it takes three to make a group.
         alike = columns_that_vote(texts, are_free=True)

@@ -20,18 +20,23 @@ from poqi_runner.guessing.layout import LayoutError, Objection, Rival
 from poqi_runner.guessing.proposal import propose
 from poqi_runner.guessing.repeated_votes import group_copies, list_voters, repeats_votes
 from poqi_runner.guessing.statistics import constant_sum, kind_of_cells, pooled_votes
+from poqi_runner.guessing.unanimous import has_confidence
 from poqi_runner.kinds.assembly import Found
 from poqi_runner.kinds.checks import kappa
 from poqi_runner.reading.answers import ModelAnswers, most, usual
 from poqi_runner.reading.column_copies import find_differing
 from poqi_runner.reading.files import GivenFiles
-from poqi_runner.reading.names import ANSWERS, ColumnRole, role_by_name, words_of
+from poqi_runner.reading.names import (
+    ANSWERS,
+    PLAIN_IDS,
+    ColumnRole,
+    names_classes_or_steps,
+    role_by_name,
+    words_of,
+)
 from poqi_runner.reading.paths import path_of
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import Schema
-
-_PLAIN_NAMES = ("index", "idx", "id", "ids")
-"""Names that do not say of what they are the ids."""
 
 _MOST_COLUMNS, _MOST_MODELS, _ROWS = 10, 7, 20_000
 """Maximum numbers of columns, models and leading rows that are examined."""
@@ -65,7 +70,7 @@ def votes_beside_guess(found: Found, table: Table, request: ReadRequest) -> Obje
         # The votes of weak models for a few balanced classes look like that too.
         if are_folds and not (is_lone_score and _can_be_confidence(models[0], voters[0])):
             continue
-        if words_of(name) in _PLAIN_NAMES:
+        if words_of(name) in PLAIN_IDS:
             # A lone score is a weak guess, and a thousand classes need not repeat often.
             signs = (agreed, is_lone_score, _are_few(voters))
             is_likely = bool(differing) and sum(map(bool, signs)) > 1
@@ -74,7 +79,8 @@ def votes_beside_guess(found: Found, table: Table, request: ReadRequest) -> Obje
             is_likely = agreed > 0 and not is_called and 2 * len(differing) >= len(voters)
         if is_likely:
             doubt = _object_to(name)
-            guess = [Rival("as guessed", found.schemas)] if are_folds else []
+            is_unsure = are_folds and not has_confidence(table.scalars[name], models, request)
+            guess = [Rival("as guessed", found.schemas)] if is_unsure else []
             return doubt._replace(rivals=[*guess, *doubt.rivals])
     return None
 
@@ -101,13 +107,11 @@ def _list_candidates(table: Table, request: ReadRequest) -> Iterator[str]:
 
 
 def _try_as_votes(name: str, files: GivenFiles, request: ReadRequest) -> Objection | None:
-    """Let a column vote, and offer that if the models then agree, but not always."""
-    if words_of(name) not in _PLAIN_NAMES:
-        return None
+    """Let a column vote, and offer that if the models then agree."""
     settings = request.settings._replace(kind="votes")
     with suppress(DataError):
         found = propose(files, request._replace(settings=settings, usecols=(name,)))
-        if _vote_apart(found.models):
+        if not names_classes_or_steps(name) and _vote_alike(found.models):
             return _object_to(name)
     return None
 
@@ -118,17 +122,21 @@ def check_records_for_votes(files: GivenFiles, request: ReadRequest) -> None:
     Raises:
         LayoutError: one has.
     """
-    for name in _PLAIN_NAMES if request.kind in (None, "votes") and not request.usecols else ():
+    for name in PLAIN_IDS if request.kind in (None, "votes") and not request.usecols else ():
         found = select_record_field(name, files, request)
-        if found and found.schemas[0].role == "answer" and _vote_apart(found.models):
+        if not found or found.schemas[0].role != "answer" or not _vote_alike(found.models):
+            continue
+        # Models that are sure and right give the class "id" the scores 0 and 1.
+        is_class = name == "id" and len(np.unique(found.models[0].array)) <= 2
+        if not (is_class and kappa(*pooled_votes(found.models)) == 1):
             doubt, table = _object_to(name, found.schemas), files.tables[0]
             raise LayoutError(doubt.reason, table, doubt.rivals)
 
 
-def _vote_apart(models: Sequence[ModelAnswers]) -> bool:
-    """Return whether models have few, repeated votes, on which they often agree, but not always."""
+def _vote_alike(models: Sequence[ModelAnswers]) -> bool:
+    """Return whether models have few, repeated votes, on which they agree beyond chance."""
     voters = [one for one in models if not one.fault][:_MOST_MODELS]
-    return _can_be_votes(voters) and _are_few(voters) and 0 < kappa(*pooled_votes(voters)) < 1
+    return len(voters) > 1 and _are_few(voters) and kappa(*pooled_votes(voters)) > 0
 
 
 def _adds_up(model: ModelAnswers) -> bool:
@@ -173,5 +181,5 @@ def _counts_up(cells: Coded) -> bool:
 
 def _object_to(name: str, schemas: tuple[Schema, ...] = ()) -> Objection:
     rival = Rival(f"if {name} has the votes", schemas, keys=Schema(kind="votes"), usecols=(name,))
-    doubt = f"{name} is called like ids, but its values repeat, and differ between the models"
+    doubt = f"{name} is called like ids, but its values repeat, as the classes of votes do"
     return Objection(doubt, [rival])

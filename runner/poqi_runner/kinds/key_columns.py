@@ -7,6 +7,7 @@ from poqi_runner.formats.coded import text_of
 from poqi_runner.formats.frames import INDEX
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_runner.kinds.repeated_names import are_names_of_samples
 from poqi_runner.kinds.truth import TruthSearch
 from poqi_runner.reading.align import column_beside
 from poqi_runner.reading.names import names_samples
@@ -43,9 +44,11 @@ def find_unused_names(reading: LoadedAnswers, search: TruthSearch) -> tuple[Hash
     if reading.answers.samples:
         return ()
     unused = (name for name, key in reading.used.items() if not key and not is_unnamed(name))
-    columns = (_unused_cells(name, search) for name in unused if names_samples(name))
-    cells = max(columns, key=lambda column: len(set(column)), default=[])
-    return tuple(cells[: reading.samples]) if len(set(cells)) > 1 else ()
+    columns = {name: _unused_cells(name, search) for name in unused if names_samples(name)}
+    for name, cells in sorted(columns.items(), key=lambda item: -len(set(item[1]))):
+        if len(set(cells)) > 1 and are_names_of_samples(name, cells[: reading.samples], reading):
+            return tuple(cells[: reading.samples])
+    return ()
 
 
 def _unused_cells(name: str, search: TruthSearch) -> Sequence[Hashable]:

@@ -55,6 +55,11 @@ def _number(name: str) -> str:
     return name
 
 
+def is_file_name(text: str) -> bool:
+    """Return whether a text has the ending of a file, as ``7.png`` has."""
+    return re.search(r"\w\.[A-Za-z][A-Za-z0-9]{1,3}$", text) is not None
+
+
 def file_stem(name: str) -> str:
     """Return the lower-case stem of a file path: ``a`` for ``images/A.png``."""
     return re.sub(r"\.[A-Za-z]{2,4}$", "", re.split(r"[/\\]", _clean(name))[-1]).casefold()

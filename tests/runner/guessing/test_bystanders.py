@@ -160,7 +160,7 @@ def test_excellent_models_keep_their_votes_in_the_named_column(perfect, tmp_path
     tables = make_tables(lambda n: {"label": votes[n], "age": (age + (n == ROWS % 7)) % 3})
     found, said = evaluate(tables, tmp_path, age=age)
     assert found == votes
-    assert "and so votes" in said
+    assert "own label" not in said
 
 
 @pytest.mark.slow

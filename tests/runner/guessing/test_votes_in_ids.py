@@ -76,14 +76,19 @@ def test_folds_that_are_called_index_leave_the_vote_to_the_scores_of_all_classes
     assert found.tolist() == [votes_of(model).tolist() for model in range(4)]
 
 
+def records_with(cells_of):
+    return {own: FORMS["records"](one) for own, one in tables_with("index", cells_of).items()}
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    "cells_of",
-    [lambda model: TRUE, lambda model: np.random.default_rng(model).integers(5, size=len(ROWS))],
-    ids=["shared", "folds"],
-)
-def test_a_field_of_records_that_is_shared_or_random_is_not_offered_as_votes(cells_of):
-    records = {own: FORMS["records"](one) for own, one in tables_with("index", cells_of).items()}
+def test_a_field_of_records_that_is_random_is_not_offered_as_votes():
+    records = records_with(lambda model: np.random.default_rng(model).integers(5, size=len(ROWS)))
     vote, warnings = vote_and_warnings(records)
     assert [*vote.classes] == ["index", "prob"]
     assert "they are read as logits" in " ".join(warnings)
+
+
+@pytest.mark.slow
+def test_a_field_of_records_in_which_all_models_agree_is_offered_as_votes():
+    offer = offered_for(records_with(lambda model: TRUE), "is called like ids")[0]
+    assert offer["answer"] == "{sample}/index"

@@ -39,3 +39,17 @@ def test_objects_with_too_many_different_keys_are_refused(is_list: bool, tmp_pat
     (tmp_path / "a.json").write_text(json.dumps([*records.values()] if is_list else records))
     with pytest.raises(ValueError, match="too large for a table: 4,100 objects with 4,100 diff"):
         poqi.agree(tmp_path / "a.json")
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(("classes", "counted"), [(100, 100), (101, 7), (1000, 7)])
+def test_simulated_votes_of_many_classes_count_only_a_few(
+    classes: int, counted: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    true = np.linspace(0, classes - 1, 10).astype(int)
+    arguments = {"classes": range(classes), "profile": "paper"}
+    monkeypatch.setattr("poqi_runner.votes._MOST_SCORES", 4 * 10 * counted)
+    assert poqi.evaluate([true] * 4, true, **arguments).vote.truth.tolist() == true.tolist()
+    monkeypatch.setattr("poqi_runner.votes._MOST_SCORES", 4 * 10 * (counted - 1) - 1)
+    with pytest.raises(ValueError, match="the votes as scores are too large"):
+        poqi.evaluate([true] * 4, true, **arguments)

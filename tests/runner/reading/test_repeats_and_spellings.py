@@ -74,6 +74,31 @@ def test_a_patient_with_four_images_keeps_them_and_a_fold_is_no_name(column, cou
     assert (len(vote.labels), "names repeat" in "".join(warnings)) == (60, column == "patient_id")
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("schema", [None, {"answer": "pred"}])
+@pytest.mark.parametrize(
+    ("column", "cells", "are_names"),
+    [
+        ("true_name", [f"breed{n}" for n in ROWS % 37], False),
+        ("name", [f"breed{n}" for n in ROWS % 37], False),
+        ("color_name", [f"color{n}" for n in ROWS**2 % 23], False),
+        ("batch_idx", ROWS // 4, False),
+        ("idx", ROWS % 32, False),
+        ("sample_idx", ROWS % 16, False),
+        ("idx", ROWS % 55, True),
+        ("tweet_id", 10**9 + ROWS % 55, True),
+        ("id", [f"q{n}" for n in ROWS // 3], True),
+        ("name", [f"{n}.png" for n in ROWS % 50], True),
+    ],
+)
+def test_only_the_names_of_samples_are_said_to_repeat(column, cells, are_names, schema):
+    rows = ROWS % 55 if are_names else ROWS  # The last rows of a padded batch are copies.
+    votes = ((rows + (model == rows % 20)) % 37 for model in range(4))
+    outputs = save("outputs", ({column: cells, "pred": own} for own in votes))
+    said = vote_and_warnings(outputs, **({"schema": schema} if schema else {}))[1]
+    assert ("names repeat" in "".join(said)) == are_names
+
+
 def draw_spellings(draw):
     """Return two or three ways to write one name of several words."""
     words = draw.sample(["sea", "lake", "annual", "crop", "über", "b2"], draw.choice([2, 3]))
