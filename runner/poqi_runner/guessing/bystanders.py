@@ -185,11 +185,15 @@ def _find_steps(shared: SharedColumns) -> list[str]:
     """Return the columns that count the batches of a loop, unless they may name the samples."""
     table, kinds = shared.group[0], shared.cell_kinds
     steps = [name for name in kinds if kinds[name] in ("whole", "binary") and is_step(name)]
-    steps = [name for name in steps if (np.diff(rows_of([table.scalars[name]])[:, 0]) >= 0).all()]
+    # In a table of all models, the loop begins again for each.
+    loops = max((len(one.texts.values) for one in list_model_columns(table, shared)), default=1)
+    changes = {name: np.diff(rows_of([table.scalars[name]])[:, 0]) for name in steps}
+    steps = [name for name in steps if (~(changes[name] >= 0)).sum() < loops]
     if not steps or {*_list_free_columns(shared)} <= {*steps}:
         return []
     keys = (name for name in _list_possible_keys(shared) if not is_name(name) and name not in steps)
-    has_key = any(table.scalars[name].is_distinct for name in keys if not is_unnamed(name))
+    columns = (table.scalars[name] for name in keys if not is_unnamed(name))
+    has_key = any(one.is_distinct or names_rows_with_models(one, table, shared) for one in columns)
     # In a table with a row for each class, the step can be the sample.
     return steps if has_key or "fraction" not in kinds.values() else []
 

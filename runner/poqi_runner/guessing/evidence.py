@@ -70,6 +70,7 @@ from poqi_runner.reading.names import (
     is_prediction,
     is_step,
     judges_answers,
+    names_classes_or_steps,
     names_samples,
     role_by_name,
     words_of,
@@ -233,7 +234,10 @@ def _crowd(found: Found, table: Table) -> Objection | None:
     best = max((crowd.agreement[name] for name in crowd.answers if name in voters), default=0)
     if 2 * agreed < best or not (agreed or best):
         return Objection(doubt, [*crowd.rivals(found.files)])
-    if not best or any(map(is_step, (crowd.worker, *crowd.task))):  # Batches form a table too.
+    # The rows of batches form a table too, also with their classes if these are sorted.
+    keys = [crowd.worker, *crowd.task]
+    is_of_loop = any(is_step(key) or names_classes_or_steps(key) for key in keys)
+    if not best or is_of_loop or called_true(keys):
         return None
     return Objection(f"{doubt}; if these are workers, add {setting('model', crowd.worker)}")
 

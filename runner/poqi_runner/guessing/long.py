@@ -39,6 +39,7 @@ from poqi_runner.reading.names import (
     MODEL_LABELS,
     ColumnRole,
     is_model,
+    is_step,
     names_samples,
     role_by_name,
 )
@@ -68,6 +69,7 @@ def layouts_with_row_for_each_class(
         name: columns[name].texts
         for name in other_columns
         if len(columns[name].texts.values) > 1 and not columns[name].is_distinct
+        if not (name in shared.bystanders and is_step(name))
     }
     labels = [name for name in keys if not is_model(name) and name not in shared.bystanders]
     labels = [name for name in labels if role_by_name(name) is not ColumnRole.SAMPLE] or labels

@@ -9,7 +9,7 @@ from poqi_runner.formats.cells import as_numbers
 from poqi_runner.formats.coded import Coded
 from poqi_runner.formats.header import is_unnamed
 from poqi_runner.formats.table import Column, Rows
-from poqi_runner.guessing.bystanders import find_bystanders
+from poqi_runner.guessing.bystanders import find_bystanders, list_model_columns
 from poqi_runner.guessing.groups import Grouping, groupings
 from poqi_runner.guessing.layout import SharedColumns
 from poqi_runner.guessing.ranks import Ranks, find_ranks
@@ -20,6 +20,8 @@ from poqi_runner.reading.names import (
     TRUE_ROLES,
     has_answers,
     is_model,
+    is_prediction,
+    is_variant,
     names_samples,
     role_by_name,
     words_of,
@@ -185,15 +187,38 @@ def _describe_votes(
     shared: SharedColumns,
 ) -> bool:
     """Return whether other columns have votes, so that the fractions are not scores."""
-    if have_votes([one for one in columns if kinds[one.name] == "text"], 3):
-        return True
+    is_wide = shared.tables == 1 and not list_model_columns(shared.group[0], shared)
+    texts = [one for one in columns if kinds[one.name] == "text"]
+    # Beside one model's answers, columns that agree are true labels, class names or counters.
+    if have_votes(texts, 3):
+        return is_wide or not _score_classes_in(texts, fractional, shared)
     whole = [
         one
         for one in columns
         if kinds[one.name] in ("whole", "binary") and role_by_name(one.name) not in TRUE_ROLES
     ]
+    if not (is_wide or any(_has_answers_by_name(one.name) for one in whole)):
+        return False
     # Class numbers count only if they are the most columns, as scores can be whole by chance.
     return shared.tables == len(fractional) == 1 and have_votes(whole, 3)
+
+
+def _score_classes_in(
+    texts: Sequence[Column], fractional: Sequence[str], shared: SharedColumns
+) -> bool:
+    """Return whether fractions add up to 1, and are called like the labels in ``texts``."""
+    if len(fractional) < 2 or any(_has_answers_by_name(one.name) for one in texts):
+        return False
+    labels = {label for one in texts for label in shared.texts(one.name)}
+    pairs = zip(fractional, without_common_parts(fractional), strict=True)
+    classes = [name for name, inner in pairs if name in labels or inner in labels]
+    tables = [table.scalars for table in shared.group]
+    return len(classes) > 1 and constant_sum(numbers_of_all_tables(tables, classes)) == 1
+
+
+def _has_answers_by_name(name: str) -> bool:
+    """Return whether a name is like ``pred`` or ``label``, and not like ``name`` or ``idx``."""
+    return (is_prediction(name) or has_answers(name)) and not is_variant(name)
 
 
 def has_decimals(column: Column) -> bool:

@@ -35,7 +35,9 @@ from poqi_runner.reading.names import (
     has_options,
     is_model,
     is_name,
+    is_prediction,
     marks_right_answers,
+    names_classes_or_steps,
     names_samples,
     role_by_name,
     true_columns,
@@ -284,10 +286,22 @@ def _true_among(
         LayoutError: one of them has the true labels, and it is unclear which.
     """
     true = true_columns(without_letter_y(group))
+    # A script can write the true labels twice, the second time as class_name.
+    true += [
+        name
+        for name in group
+        if name not in true and names_classes_or_steps(name) and not is_prediction(name)
+        if _equals_one_of(name, true, table)
+    ]
     true = true or [name for name in group if name in shared.equal_columns]
     if not (true or shared.options.label_col or shared.label_count):
         _ask_for_true_labels(table, group, compared)
     return true
+
+
+def _equals_one_of(name: str, others: Sequence[str], table: Table) -> bool:
+    cells = cells_of(table.scalars[name])
+    return any(cells == cells_of(table.scalars[other]) for other in others)
 
 
 def _layout_of_group(
@@ -510,7 +524,7 @@ def _without_others(table: Table, names: Sequence[str]) -> list[tuple[list[str],
         return [(own, is_likely) for own in parts if len(own) > 1]
     columns = [votes_in(table.scalars[name]) for name in names[: _MOST_COMPARED + 1]]
     votes = one_hot(columns) if len(names) <= _MOST_COMPARED else []
-    majorities = []
+    majorities, true = [], true_columns(without_letter_y([*table.scalars]))
     for name, own in zip(names, votes, strict=False):
         others, counts = [other for other in names if other != name], sum(votes) - own
         first, second = np.sort(counts, axis=1)[:, :-3:-1].T
@@ -518,7 +532,8 @@ def _without_others(table: Table, names: Sequence[str]) -> list[tuple[list[str],
         is_computed = bool(always_leads and COMPUTED.search(words_of(name)))
         if is_computed or _is_series(others):
             return [(others, is_computed)]
-        if always_leads and len(others) > 2:
+        # A perfect model is with the majority too.
+        if always_leads and len(others) > 2 and not _equals_one_of(name, true, table):
             majorities.append((others, ((second > 0) & (first > second)).sum() > _FEW_SAMPLES))
     # Several columns that are always with the majority are good models.
     return [(others, False) for others, is_sure in majorities if is_sure and len(majorities) == 1]

@@ -12,7 +12,12 @@ from poqi_common.words import counted
 from poqi_runner.formats.coded import Coded, Indices, first_rows, text_of
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.reading.answers import most
-from poqi_runner.reading.names import names_classes_or_steps, says_what_samples_are, words_of
+from poqi_runner.reading.names import (
+    is_step,
+    names_classes_or_steps,
+    says_what_samples_are,
+    words_of,
+)
 from poqi_runner.reading.spelling import is_file_name
 from poqi_runner.votes import SparseVotes
 
@@ -65,6 +70,10 @@ def are_names_of_samples(header: str, cells: Sequence[Hashable], reading: Loaded
     # Small numbers can count the rows of each batch, or be the classes of another task.
     if is_said and not _starts_again(codes):
         return True
+    # If the classes take turns, the second batch looks like a copy of the first.
+    is_batch_size = len(texts).bit_count() == 1
+    if is_batch_size and _starts_again(codes) and any(map(is_step, reading.used)):
+        return False
     are_copies = bool(labels) and _share_like_first(codes, labels[0]) >= _MOSTLY
     return (are_copies or not labels) and (is_said or 2 * len(texts) > len(codes))
 

@@ -23,6 +23,25 @@ def test_tables_that_a_release_reads_rightly_keep_their_figures_and_get_no_warni
         assert judge(script, tmp_path / seed) == (Outcome.RIGHT, []), script
 
 
+@pytest.mark.parametrize(
+    ("seeds", "kind"),
+    [
+        ((598, 639, 909), "names of classes beside scores are no voters"),
+        ((792, 878, 1094), "nor are numbers that agree beside a probability"),
+        ((1152,), "a batch is no sample in a table of all models"),
+        ((527, 1177), "the true labels do not vote as class_name"),
+        ((819, 891, 1220), "the rows of batches are no crowd"),
+        ((1259, 1294), "a second batch is no copy of the first"),
+        ((256, 1013), "a perfect model is no computed majority"),
+    ],
+    ids=lambda given: "" if isinstance(given, tuple) else given,
+)
+def test_columns_that_happen_to_agree_mislead_no_guess(seeds, kind, tmp_path):
+    for seed in seeds:
+        outcome, said = judge(draw(seed), tmp_path / str(seed))
+        assert (outcome, said) == (Outcome.RIGHT, []) or outcome is Outcome.ASKED, (kind, seed)
+
+
 def test_added_columns_bring_no_warning_to_a_right_reading(tmp_path):
     right = 0
     for seed in seed_range(ci=40, soak=1_000, first=120):
