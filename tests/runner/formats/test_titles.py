@@ -31,7 +31,7 @@ HEADERS = (["image", "label"], ["id", "y_true"], ["photo", "species"], ["Image n
 def write(path, rows, random):
     """Write rows as a text file or a workbook; a spreadsheet makes them equally long."""
     if path.suffix == ".xlsx":
-        pd.DataFrame(rows).to_excel(path, header=False, index=False)
+        pd.DataFrame([*map(dict, map(enumerate, rows))]).to_excel(path, header=False, index=False)
         return
     if random.random() < 0.5:
         rows = [[*row, *[""] * (len(rows[-1]) - len(row))] for row in rows]
