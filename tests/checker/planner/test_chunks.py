@@ -151,6 +151,21 @@ def test_the_run_of_a_late_case_does_not_depend_on_lost_workers(limits) -> None:
     assert others.cases >= 8
 
 
+class DeadlyJobs(ShortJobs):
+    """Each worker is lost before it has reported a case."""
+
+    def send(self, letter: bytes) -> None:
+        self.cases += 1
+        raise LostWorker
+
+
+@pytest.mark.slow
+def test_a_chunk_that_the_executor_keeps_giving_up_is_undetermined_and_no_misuse() -> None:
+    question = replace(README, nodes=3, faults=0, samples=1, views=1)
+    found = sweep(question, machines=(others := DeadlyJobs(range(0))))
+    assert (found.exhausted, others.has_given_up) == (Resource.WORKER, True)
+
+
 @pytest.mark.slow
 def test_a_lost_chunk_of_an_abstraction_goes_on_where_it_was() -> None:
     question = replace(README, nodes=3, faults=0, samples=1, views=1, abstract=("rewards",))

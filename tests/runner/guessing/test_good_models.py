@@ -132,3 +132,18 @@ def test_many_classes_on_few_samples_are_offered_before_their_confidence():
 def test_sure_probabilities_of_cats_and_dogs_in_turn_are_not_joined_in_pairs():
     tables = make_tables(lambda model: {"target": np.where(ROWS % 2, 0.99, 0.01)})
     assert np.array_equal(vote_and_warnings(tables)[0].predictions, [ROWS % 2] * 4)
+
+
+@pytest.mark.slow
+def test_a_field_that_predicts_the_shared_labels_votes_beside_an_earlier_model(tmp_path):
+    votes = [spoil(TRUE, model == ROWS % 10) for model in range(4)]
+    tables = make_tables(lambda model: {"label": TRUE, "species": votes[model]})
+    found, _ = evaluate(tables, tmp_path, species=spoil(TRUE, ROWS % 7 == 0))
+    assert np.array_equal(found, votes)
+
+
+@pytest.mark.slow
+def test_perfect_labels_are_offered_before_their_confidence_beside_a_list_of_true_ones():
+    tables = make_tables(lambda model: {"species": TRUE, "prob": 0.5 + (ROWS + model) / 500})
+    with pytest.raises(ValueError, match=r"(?s)^[^#]*# if species has the votes"):
+        poqi.evaluate(tables, TRUE.tolist(), label_col="species", profile="hardened")
