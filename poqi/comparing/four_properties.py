@@ -49,7 +49,7 @@ from poqi_core.config import ConfigError
 from poqi_core.properties import OF_THE_PAPER, Property
 from poqi_core.readings import PROFILES
 from poqi_core.version import format_fields
-from poqi_traces.text.run import short_summary
+from poqi_traces.text.run import mechanism, short_summary
 
 _MEANINGS = {
     "validity": "an honest node's broadcast arrives",
@@ -146,12 +146,16 @@ class PaperComparison:
 
     def _explain_verdicts(self) -> Iterator[str]:
         for heading, scope in self._columns.items():
+            earlier_cause = ""
             for entry in _list_verdicts(scope):
                 name = _spell_out(entry.name)
                 if scope is self.repaired:
                     name += f" ({heading})"
                 if entry.result.predictions is not None:
-                    yield f"{name}: {_describe_violation(entry.result)}."
+                    what, cause = _describe_violation(entry.result)
+                    why = "The cause is the same." if cause and cause == earlier_cause else cause
+                    earlier_cause = cause
+                    yield f"{name}: {what}. {why}".rstrip()
                     yield f"  {spell_violation(scope.profile, scope.question, entry.result)}"
                 elif entry.detail:
                     row = entry.as_row()
@@ -225,14 +229,22 @@ def _list_verdicts(scope: Scope) -> list[SearchVerdict]:
     ]
 
 
-def _describe_violation(result: PropertyResult) -> str:
-    """Say in one sentence who lies in the violating run, and what goes wrong."""
+def _describe_violation(result: PropertyResult) -> tuple[str, str]:
+    """Say who lies in the violating run and what goes wrong, and which rules let that happen."""
     is_scripted = result.method is CheckMethod.KNOWN_ATTACK
     if result.run is None or result.run.config.nodes > _MOST_EXPLAINED:
-        return f"a {result.method_name if is_scripted else 'run'} violates it"
-    sentence = short_summary(poqi_traces.record(result.run, result.name))
+        return f"a {result.method_name if is_scripted else 'run'} violates it", ""
+    trace = poqi_traces.record(result.run, result.name)
+    sentence = short_summary(trace)
     lead = f"in a {result.method_name}, " if is_scripted else ""
-    return lead + sentence[0].lower() + sentence[1:].removesuffix(".")
+    return lead + sentence[0].lower() + sentence[1:].removesuffix("."), mechanism(trace)
+
+
+def _list_reasons(result: PropertyResult) -> dict[str, str | None]:
+    if result.predictions is None:
+        return {"reason": result.reason, "cause": None}
+    what, why = _describe_violation(result)
+    return {"reason": what, "cause": why or None}
 
 
 def _list_fields(scope: Scope) -> dict[str, object]:
@@ -240,7 +252,7 @@ def _list_fields(scope: Scope) -> dict[str, object]:
         result.name: {
             "verdict": result.verdict.value,
             "vacuous": result.vacuous,
-            "reason": result.reason if result.predictions is None else _describe_violation(result),
+            **_list_reasons(result),
             "command": spell_violation(scope.profile, scope.question, result),
         }
         for result in scope.answer.results

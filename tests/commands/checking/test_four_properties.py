@@ -133,6 +133,25 @@ def test_side_by_side_each_violation_has_a_command_that_shows_it(capsys) -> None
         assert ran.stdout.startswith(f"{name} is violated after")
         _, conjunct = published[name]["reason"].split(", so ")
         assert f"but: {conjunct}" in " ".join(ran.stdout.split())
+        assert (published[name]["cause"] or "") in " ".join(ran.stdout.split())
+    assert [name for name, result in published.items() if result["cause"]] == [*violated][:2]
+
+
+@pytest.mark.slow  # Proves the repaired protocol.
+@pytest.mark.parametrize("size", ["-n 4 -f 1", "-n 5 -f 1", *in_soak("-n 7 -f 2")])
+def test_side_by_side_the_flaw_has_its_cause(size, tmp_path, capsys, monkeypatch) -> None:
+    """The run that the printed command finds has that cause, and is safe without it."""
+    monkeypatch.setenv("COLUMNS", "1000")
+    assert main(["compare", "--paper", *size.split()]) == 0
+    lines = capsys.readouterr().out.partition("\nagreement: ")[2].splitlines()
+    assert re.search(r"lied, so .*\. Messages carry no sample number, so node \d", lines[0])
+    assert lines[2].endswith(". The cause is the same.")
+    for command in lines[1], lines[3]:
+        trace = str(tmp_path / "run.itf.json")
+        assert main([*shlex.split(command)[1:], "--trace", trace]) == 1
+        assert lines[0].partition(". ")[2] in " ".join(capsys.readouterr().out.split())
+        assert main(["trace", "replay", trace, "--reading", "name_sample=yes"]) == 1
+        assert "no longer violates" in capsys.readouterr().out
 
 
 @pytest.mark.slow  # Runs a search.
@@ -150,7 +169,7 @@ def test_side_by_side_named_samples_are_checked_only_on_request(capsys, monkeypa
     main(["compare", "--paper", "-n", "2", "-f", "0", "--workers", "1"])
     first = capsys.readouterr().out
     assert not any(named)
-    assert "are tested; --verbose lists them. It also says" in " ".join(first.split())
+    assert "only tested; --verbose lists them. It also says" in " ".join(first.split())
     assert "agreement (repaired): undetermined; the time was up." in first
     main(["compare", "--paper", "-n", "2", "-f", "0", "--workers", "1", "--verbose"])
     verbose = capsys.readouterr().out
@@ -257,6 +276,18 @@ def test_side_by_side_participation_is_only_for_the_full_answer(options, side_by
     assert ("participation: a run violates it." in lines) == bool(options)
 
 
+def test_side_by_side_only_an_equal_cause_is_called_the_same(side_by_side, monkeypatch) -> None:
+    causes = {"agreement": "One rule.", "total-order": "Another rule.", "participation": ""}
+    monkeypatch.setattr(
+        four_properties, "_describe_violation", lambda result: ("a lie", causes[result.name])
+    )
+    assert side_by_side(" ".join(causes), "--verbose")[3:9:2] == [
+        "agreement: a lie. One rule.",
+        "total order: a lie. Another rule.",
+        "participation: a lie.",
+    ]
+
+
 def test_side_by_side_an_impossible_protocol_is_not_called_too_large(capsys) -> None:
     assert main(["compare", "--paper", "-n", "0"]) == 2
     assert "combinations" not in capsys.readouterr().err
@@ -283,6 +314,7 @@ def test_above_seven_nodes_a_run_is_neither_shrunk_nor_explained(
     monkeypatch.setattr(four_properties, "failure_notes", lambda *_: ())
     monkeypatch.setattr("poqi_traces.record", lambda *_: None)
     monkeypatch.setattr(four_properties, "short_summary", lambda _: "Node 0 lied.")
+    monkeypatch.setattr(four_properties, "mechanism", lambda _: "")
     assert main(["compare", "--paper", "-n", str(nodes), "-f", "1", "--workers", "1"]) == 0
     printed = capsys.readouterr().out
     assert any(shrinks) == ("agreement: node 0 lied." in printed) == is_explained

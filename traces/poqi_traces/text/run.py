@@ -68,6 +68,13 @@ def short_summary(trace: Trace) -> str:
     return in_own_names(words, trace.run)
 
 
+def mechanism(trace: Trace) -> str:
+    """Say which rules make the violation possible; empty if no tested reason applies."""
+    executed = recorded_steps(trace)
+    steps = describe_steps(executed.trace, executed.steps)
+    return opening(executed.trace, executed.steps, steps, cause_of(executed))[1]
+
+
 def _list_crashes(trace: Trace) -> list[NodeCrash]:
     if not trace.run.fault.crashes:  # This spares a replay.
         return []
