@@ -1,9 +1,11 @@
 """The digest with which a certificate skips the proof is that of rules which are proved."""
 
+import re
 from dataclasses import replace
 
 import pytest
 
+import poqi
 from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.analyses.worst_case import RepairedProtocol
 from poqi_checker.poqi_protocol.conformance import refutation, shipped, start
@@ -25,7 +27,7 @@ from poqi_core.readings import HARDENED, SYNCHRONOUS
 from tests.checker.helpers.edited_functions import edit
 from tests.soaking import in_soak
 
-OUTDATED = "expected while you try an edit; see docs/contributing/rules.md"
+OUTDATED = "expected while you try an edit; see docs/contributing/shipping.md"
 
 
 @pytest.fixture(autouse=True)
@@ -99,13 +101,27 @@ def test_a_node_that_counts_to_2f_plus_1_is_refuted_at_a_proved_size(monkeypatch
         ),
         (
             Config(9, 4, SYNCHRONOUS),
-            "at N=4 f=1 and N=5 f=2 by PoQI's test suite (at N=9 f=4, PoQI checks only how "
-            "many votes each rule requires)",
+            "at N=4 f=1 and N=5 f=2 by PoQI's test suite (at N=9 f=4, this answer checks only "
+            "how many votes each rule needs; poqi check can prove the steps there)",
+        ),
+        (
+            Config(11, 5, SYNCHRONOUS),
+            "at N=4 f=1 and N=5 f=2 by PoQI's test suite (at N=11 f=5, this answer checks only "
+            "how many votes each rule needs)",
         ),
     ],
 )
 def test_a_certificate_names_the_sizes_of_its_proofs(config: Config, sizes: str) -> None:
     assert sizes_of_certificate(config) == sizes
+
+
+@pytest.mark.slow  # Proves the repaired protocol.
+@pytest.mark.parametrize("nodes", [5, *in_soak(10, 11)])
+def test_a_check_proves_the_steps_where_a_certificate_says_that_it_can(nodes: int) -> None:
+    is_offered = "poqi check can prove" in sizes_of_certificate(Config(nodes, 1, SYNCHRONOUS))
+    case = "?" + "A" * (nodes - 2) + "B"
+    scope = poqi.check(nodes, 1, "agreement", profile="synchronous", predictions=case).scope
+    assert bool(re.search(rf"every step( and outcome)? at N={nodes},", scope)) == is_offered, scope
 
 
 @pytest.mark.slow  # Computes certificates.

@@ -4,6 +4,7 @@ from typing import NamedTuple
 
 from poqi_checker.poqi_protocol.conformance.check import (
     LONGEST_BATCH,
+    MOST_NODES,
     outcome_config,
     proved_config,
     retry_config,
@@ -79,7 +80,8 @@ def sizes_of_certificate(config: Config) -> str:
     *sizes, asked = (f"N={one.nodes} f={one.faults}" for one in (*proofs, config))
     other_size = ""
     if asked not in sizes:
-        other_size = f" (at {asked}, PoQI checks only how many votes each rule requires)"
+        more = "; poqi check can prove the steps there" if config.nodes <= MOST_NODES else ""
+        other_size = f" (at {asked}, this answer checks only how many votes each rule needs{more})"
     return f"at {joined(sizes)}{by_whom}{other_size}"
 
 
