@@ -77,5 +77,5 @@ def test_a_state_that_differs_by_a_message_is_told_in_words() -> None:
     ongoing = PoqiRun(execution("AAAA").run, [])
     snapshot = ongoing.snapshot()
     snapshot.nodes[1] = snapshot.nodes[1]._replace(early=(HEARD,))
-    with pytest.raises(DepartureError, match="early is a list of 1 item in the file and empty in"):
+    with pytest.raises(DepartureError, match="early in the state of node 1 is a list of 1 item in"):
         ongoing.compare(snapshot, None)

@@ -126,7 +126,7 @@ def test_the_text_says_who_gets_a_vote(hears: str, recipients: str) -> None:
     rules = replace(run.config.readings, primary_hears_view_change=hears)
     start = tuple(one for one in run.deliveries if one.round < 2)
     run = replace(run, config=replace(run.config, readings=rules), deliveries=start)
-    assert f"vo = 1 -> {recipients}\n" in poqi_traces.show(poqi_traces.record(run, None))
+    assert f"primary of view 0 -> {recipients}\n" in poqi_traces.show(poqi_traces.record(run, None))
 
 
 @pytest.mark.slow

@@ -189,7 +189,11 @@ LOCKED = "lock on this evidence of ballot 0 by nodes 0, 1 and 3"
 @pytest.mark.parametrize(
     ("message", "words"),
     [
-        (ViewChange(2, 1, False, NOTHING), "view-change against the primary of view 0, vo = 0"),
+        (ViewChange(2, 1, True, NOTHING), "view-change against the primary of view 0"),
+        (
+            ViewChange(2, 1, False, NOTHING),
+            "view-change without an objection to the primary of view 0",
+        ),
         (Prepare(0, 0, 0, 3, NOTHING), "prepare A, view 3, relaying the prepare of node 0"),
         (
             Relay(2, SignedPrediction(0, 0, 1), 0b101),

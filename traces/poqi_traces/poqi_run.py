@@ -1,5 +1,6 @@
 """A run of PoQI behind the interface of any run, :class:`.OngoingRun`."""
 
+import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import fields, is_dataclass, replace
 from typing import NamedTuple, Self
@@ -196,7 +197,16 @@ def _difference(in_file: object, on_core: object, path: str = "") -> str | None:
             if part != theirs[name]:
                 return _difference(part, theirs[name], path + name)
     recorded, replayed = (f"{value_in_words(value):.60}" for value in (in_file, on_core))
-    return f"{path.removeprefix('.')} is {recorded} in the file and {replayed} in the replay"
+    return f"{_name_part(path)} is {recorded} in the file and {replayed} in the replay"
+
+
+def _name_part(path: str) -> str:
+    """Return words for the part of a snapshot at ``path``, such as ``.nodes[0].view``."""
+    found = re.fullmatch(r"\.(nodes|records)\[(\d+)\]\.(.+)", path)
+    if found is None:
+        return path.removeprefix(".")
+    whole = "state" if found[1] == "nodes" else "record"
+    return f"the field {found[3]} in the {whole} of node {found[2]}"
 
 
 def _parts(value: object) -> dict[str, object]:

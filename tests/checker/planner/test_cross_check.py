@@ -154,7 +154,7 @@ def test_a_violation_is_a_run_of_the_question(options, monkeypatch) -> None:
     assert (result.verdict, result.engine, result.shortest) == (Verdict.VIOLATED, "full", False)
     assert (result.run.network, result.run.config) == (question.network, question.config)
     assert violates(result.run, question.properties[0])
-    assert "these rules break a premise" in notes
+    assert "these rules break an assumption" in notes
 
 
 @pytest.mark.slow

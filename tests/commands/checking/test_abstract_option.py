@@ -36,7 +36,7 @@ def test_it_implies_rounds_and_the_scope_names_it() -> None:
     result = poqi.check(4, 1, "termination", fault="silence", abstract=["rewards", "heard"])
     assert result.verdicts == {"termination": "violated"}
     assert "lock-step rounds" in result.scope
-    assert "heard and rewards abstracted" in result.scope
+    assert "any possible value of heard and rewards" in result.scope
 
 
 @pytest.mark.slow

@@ -182,7 +182,7 @@ class TestBlame:
             "\n"
             "node 1 agreed with the primary and voted against it in one view "
             "(vote-against-own-agreement)\n"
-            "  step   2  view-change against the primary of view 0, vo = 1 -> node 3\n"
+            "  step   2  view-change against the primary of view 0 -> node 3\n"
             "  step   3  commit A, view 0 -> node 3\n"
             "\n"
             "Node 2 sent nothing, and a slow network looks the same.\n"
@@ -231,7 +231,8 @@ class TestReplay:
         assert main(["trace", "replay", str(path)]) == 1
         assert capsys.readouterr().out == (
             f"{path} differs from the protocol at step 9: "
-            "nodes[2].log.commits[0].senders is 14 in the file and 6 in the replay\n"
+            "the field log.commits[0].senders in the state of node 2 "
+            "is 14 in the file and 6 in the replay\n"
             "the run still violates decided-validity, after 11 steps\n"
             "node 2 decided label C for sample 0, which no honest node predicted\n"
             "it was edited, or the protocol has changed since it was recorded\n"

@@ -231,7 +231,7 @@ def _name_of(evidence: Evidence, episode: Episode) -> str:
 
 def _lie_in_words(message: Message, episode: Episode) -> str:
     if isinstance(message, ViewChange):
-        vote = "vote against the primary" if message.objection else "view-change with vo = 0"
+        vote = "vote against the primary" if message.objection else "view-change, no objection"
         return vote + other_view_in_words(message, episode.view)
     if isinstance(message, Relay):
         return f"{message_label(message)[0]} of node {message.prediction.node}"

@@ -156,8 +156,8 @@ def message_in_words(message: Message, sender: int, *, in_letters: bool = False)
     name = name_in_words(type(message))
     match message:
         case ViewChange():
-            against = f"against the primary of view {message.view - 1}"
-            return f"{name} {against}, vo = {int(message.objection)}"
+            stance = "against" if message.objection else "without an objection to"
+            return f"{name} {stance} the primary of view {message.view - 1}"
         case Prepare() | Commit():
             of_another = isinstance(message, Prepare) and message.primary != sender
             relay = f", relaying the prepare of node {author(message)}" if of_another else ""
