@@ -102,6 +102,7 @@ def test_the_first_command_of_the_readme_shows_the_finding(capsys) -> None:
     assert "--profile paper synchronous" in printed
     assert "agreement violated holds" in printed
     assert "total order violated holds" in printed
+    assert "Messages carry no sample number" in printed
 
 
 def test_the_readme_finds_the_flaw_and_tries_a_fix(run_as_shown, capsys) -> None:
@@ -279,6 +280,8 @@ def test_files_and_names_of_the_code_on_pages_exist() -> None:
         "reference/glossary",
         "contributing/adding",
         "contributing/rules",
+        "contributing/shipping",
+        "reference/edits",
     ):
         text = (ROOT / "docs" / f"{page}.md").read_text(encoding="utf-8")
         for name in re.findall(r"`([\w./]+)`", text):

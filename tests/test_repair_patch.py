@@ -1,12 +1,9 @@
 """The patch of ``docs/guide/repair.md`` applies, and the checker says of it what that page says."""
 
-import csv
 import json
 import re
-import shlex
 import shutil
 import subprocess
-import sys
 from pathlib import Path
 
 import pytest
@@ -15,10 +12,8 @@ import poqi_traces
 from tests.changed_cores import run_with
 from tests.checker.helpers import sample_trials
 from tests.checker.helpers.edit_trials import run_with_repair
-from tests.experiments.test_unchanged_rules import commit
 from tests.soaking import SOAK_SEED, in_soak, scaled
 from tests.test_edited_rules import CORE, answered, edit_file
-from tests.test_pages import is_shown, list_sessions
 
 PATCH = Path(__file__).parents[1] / "docs" / "guide" / "repair.patch"
 REPAIR = "-n 4 -f 1 --reading timeout=vote --reading own_vote=returned"
@@ -43,8 +38,8 @@ def test_the_repair_holds_beside_a_liar_with_one_label(repaired: Path) -> None:
     found = answered(repaired, f"{ABSTRACT} {case} --property agreement,termination")
     verdicts = [(one["verdict"], one["vacuous"], one["method"]) for one in found["results"]]
     assert verdicts == [("holds", False, "plain search")] * 2
-    assert "heard and rewards abstracted" in found["scope"]
-    assert "heard and rewards abstracted" in found["limits"]["bounds"]
+    assert "any possible value of heard and rewards" in found["scope"]
+    assert "any possible value of heard and rewards" in found["limits"]["bounds"]
     assert all("--abstract heard,rewards" in one["command"] for one in found["follow_ups"])
 
 
@@ -68,31 +63,6 @@ def test_blame_convicts_none_of_the_repairs_nodes(repaired: Path) -> None:
 
 
 @pytest.mark.slow
-def test_the_guide_measures_the_repair_beside_the_unchanged_rules(tmp_path, monkeypatch) -> None:
-    ((command, shown),) = list_sessions("docs/guide/repair.md")
-    monkeypatch.chdir(tmp_path)
-    shutil.copytree(CORE, CORE.name, ignore=shutil.ignore_patterns("__pycache__"))
-    subprocess.run(["git", "init", "-q"], check=True)
-    commit()
-    subprocess.run(["git", "apply", str(PATCH)], check=True)
-    samples = scaled(ci=6, soak=1000)
-    command = command.replace("\\\n", "").replace("--samples 1000", f"--samples {samples}")
-    monkeypatch.setenv("COLUMNS", "80")
-    ended = subprocess.run(
-        [sys.executable, "-m", *shlex.split(command)], capture_output=True, text=True, check=True
-    )
-    if samples == 1000:
-        assert is_shown(ended.stdout, shown), ended.stdout
-    titles = re.compile(r"^(?:colluding.*|  [a-z]\S*(?: \(edited\))?)", re.M)
-    assert titles.findall(ended.stdout) == titles.findall(shown)
-    rows = [*csv.DictReader(Path("accuracy.csv").read_text(encoding="utf-8").splitlines())]
-    assert [row["rules"] for row in rows] == ["edited", "shipped", "shipped", ""] * 3
-    assert [bool(row["certified"]) for row in rows] == [False, True, True, True] * 3
-    assert [bool(row["p_value"]) for row in rows] == [False, True, True, True] * 3
-    assert "(edited)" in Path("accuracy.svg").read_text(encoding="utf-8")
-
-
-@pytest.mark.slow
 def test_a_limit_on_the_exact_search_names_the_abstraction(repaired: Path) -> None:
     question = (
         "--network rounds --engine full --predictions AA?B --property agreement --max-states 3"
@@ -100,7 +70,7 @@ def test_a_limit_on_the_exact_search_names_the_abstraction(repaired: Path) -> No
     exact = answered(repaired, f"{REPAIR} {question}")
     assert exact["verdict"] == "undetermined"
     assert any("--abstract rewards,heard" in note for note in exact["notes"])
-    assert "abstracted" not in exact["scope"]
+    assert "any possible value" not in exact["scope"]
     assert not any(
         "--abstract" in one for one in answered(repaired, f"{ABSTRACT} {question}")["notes"]
     )

@@ -32,7 +32,7 @@ RULES = "protocols/rules.py"
 
 
 def test_the_core_is_the_shipped_one_and_is_compared_once(monkeypatch) -> None:
-    assert edited_rules() == (), "expected while you try an edit; see docs/contributing/rules.md"
+    assert edited_rules() == (), "expected while you try an edit; see docs/contributing/shipping.md"
     monkeypatch.setattr(source, "module_source", None)
     assert edited_rules() == ()
 

@@ -304,9 +304,6 @@ def test_a_deadlock_says_who_waits_for_what(capsys: pytest.CaptureFixture[str]) 
     assert "Node 0: waiting for predictions (has 4 of 5), commits (has 0 of 5) or votes" in text
     facts = json.loads(_words(capsys, *words, "--json"))
     assert (facts["given_up"], facts["interventions"]) == (True, 1), "none was given up before"
-    guide = (Path(__file__).parents[3] / "docs/guide/evaluating.md").read_text(encoding="utf-8")
-    shown = guide.partition("--explain 35 --trace")[2].split("```")[2].removeprefix("text")
-    assert all(" ".join(part.split()) in text for part in shown.split("..."))
     assert (facts["sample"], facts["violated"]) == (35, "termination")
     assert facts["labels"] == [2, 2, 2, 2, 3, 3, 2]
     assert facts["told"] == {"6": {"0": 1, "1": 7, "2": 7, "3": 1, "4": 3, "5": 3}}

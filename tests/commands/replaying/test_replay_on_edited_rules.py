@@ -92,8 +92,8 @@ def test_a_run_with_settings_that_are_gone_is_not_judged(capsys) -> None:
 
 
 @pytest.mark.slow  # Runs several checks.
-def test_the_regression_test_of_the_guide(monkeypatch, request) -> None:
-    page = (ROOT / "docs" / "guide" / "counterexamples.md").read_text(encoding="utf-8")
+def test_the_regression_test_of_the_reference(monkeypatch, request) -> None:
+    page = (ROOT / "docs" / "reference" / "replays.md").read_text(encoding="utf-8")
     (program,) = re.findall(r"^```python\n(.*?)^```", page, re.M | re.S)
     exec(program, names := {})
     monkeypatch.chdir(ROOT)

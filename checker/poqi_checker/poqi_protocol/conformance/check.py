@@ -206,7 +206,7 @@ def _obstacle_to_certificate(config: Config) -> str | None:
     if (edit := find_unlisted_edit(config)) is not None:
         return (
             f"the edit of {edit} is not among those that can keep a certificate "
-            "(docs/contributing/rules.md lists them)"
+            "(docs/reference/edits.md lists them)"
         )
     if config.nodes > MOST_NODES:
         return f"edited rules are proved only up to N={MOST_NODES}"
