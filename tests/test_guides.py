@@ -146,7 +146,7 @@ def test_counterexamples(clone) -> None:
 
 @pytest.mark.slow
 def test_evaluating(clone) -> None:
-    assert follow(EVALUATING) == [0] * 5
+    assert follow(EVALUATING) == [0] * 6
 
 
 @pytest.mark.slow
