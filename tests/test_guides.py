@@ -137,7 +137,7 @@ def test_checking(clone) -> None:
 @pytest.mark.slow
 @pytest.mark.skipif(bool(tlc.missing()), reason=tlc.missing())
 def test_counterexamples(clone) -> None:
-    assert follow(COUNTEREXAMPLES) == [1, 0, 0, 0, 0, 0, 1, 1]
+    assert follow(COUNTEREXAMPLES) == [1, 0, 0, 0, 0, 0, 0, 1, 1]
     picture = "docs/guide/counterexample.svg"
     assert Path("slide.svg").read_bytes() == (ROOT / picture).read_bytes(), (
         f"draw it again: poqi show --svg {picture} out.itf.json"
