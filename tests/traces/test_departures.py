@@ -8,6 +8,7 @@ import pytest
 
 from poqi.replaying.fate import find_fate
 from poqi_core import HARDENED, Received, Sample
+from poqi_core.history import Entry
 from poqi_core.messages.events import RoundEnded
 from poqi_core.messages.message_types import Relay, SignedPrediction
 from poqi_core.readings import PROFILES
@@ -71,6 +72,14 @@ def test_a_missing_signature_is_named(author: int, words: str) -> None:
 )
 def test_a_part_of_a_state_is_no_repr(value: object, words: str) -> None:
     assert value_in_words(value) == words
+
+
+def test_a_record_that_differs_is_not_called_a_state() -> None:
+    ongoing = PoqiRun(execution("AAAA").run, [])
+    snapshot = ongoing.snapshot()
+    snapshot.records[2] = snapshot.records[2]._replace(history=(Entry(0, 1),))
+    with pytest.raises(DepartureError, match="the field history in the record of node 2 is "):
+        ongoing.compare(snapshot, None)
 
 
 def test_a_state_that_differs_by_a_message_is_told_in_words() -> None:
