@@ -100,8 +100,8 @@ def test_a_node_that_counts_to_2f_plus_1_is_refuted_at_a_proved_size(monkeypatch
             "at N=4 f=1, N=7 f=1 and N=7 f=2, its termination at N=4 f=1, by PoQI's test suite",
         ),
         (
-            Config(9, 4, SYNCHRONOUS),
-            "at N=4 f=1 and N=5 f=2 by PoQI's test suite (at N=9 f=4, this answer checks only "
+            Config(10, 4, SYNCHRONOUS),
+            "at N=4 f=1 and N=5 f=2 by PoQI's test suite (at N=10 f=4, this answer checks only "
             "how many votes each rule needs; poqi check can prove the steps there)",
         ),
         (

@@ -288,6 +288,25 @@ def test_side_by_side_only_an_equal_cause_is_called_the_same(side_by_side, monke
     ]
 
 
+def test_side_by_side_a_result_without_a_run_has_no_cause(capsys, monkeypatch) -> None:
+    def answer(question, *_):
+        holds = PropertyResult("validity", Verdict.HOLDS, method=CheckMethod.ASSUMED, reason="so")
+        results = [
+            holds
+            if entry.name == holds.name
+            else PropertyResult(entry.name, Verdict.VIOLATED, predictions=("?AAB",) * 2)
+            for entry in question.properties
+        ]
+        return replace(unanswered(question, None), results=tuple(results))
+
+    monkeypatch.setattr(four_properties, "answer", answer)
+    monkeypatch.setattr(four_properties, "failure_notes", lambda *_: ())
+    assert main(["compare", "--paper", "--json", "--workers", "1"]) == 0
+    results = json.loads(capsys.readouterr().out)["published"]["results"]
+    found = [(results[name]["reason"], results[name]["cause"]) for name in OF_THE_PAPER[:2]]
+    assert found == [("so", None), ("a run violates it", None)]
+
+
 def test_side_by_side_an_impossible_protocol_is_not_called_too_large(capsys) -> None:
     assert main(["compare", "--paper", "-n", "0"]) == 2
     assert "combinations" not in capsys.readouterr().err
