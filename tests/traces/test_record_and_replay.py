@@ -167,7 +167,8 @@ def claim(property_name: str, conjunct: str, *nodes: int) -> Edit:
         (
             put(3, Delivery(1, Received(0, PrePrepare(0, 1, 0, Fraction(0))))),
             3,
-            "log.agreed in the state of node 1 is True in the file and False in the replay",
+            "the field log.agreed in the state of node 1 is True in the file and False in the "
+            "replay",
         ),
         (put(10, Delivery(3, Sample(0, 0))), 10, "node 3 predicts 1 for sample 0"),
         (with_two_events_swapped, 1, "delivery.node is 1 in the file and 2 in the replay"),
