@@ -1,6 +1,7 @@
 """A readable order for the steps of a run: one that rarely switches between nodes."""
 
 from collections.abc import Sequence
+from operator import attrgetter
 from typing import NamedTuple
 
 from poqi_core.runs.possible_events import ExecutedStep
@@ -12,11 +13,19 @@ _MOST_BEGINNINGS = 10_000
 
 
 class _Beginning(NamedTuple):
-    """The first steps of an order; ``done`` has a bit for each of them."""
+    """The first steps of an order; ``done`` has a bit for each of them.
+
+    Attributes:
+        rank: the place of the steps ``before`` the last one, among those of their length in the
+            order of their nodes.  To copy and compare all the nodes would take quadratic time.
+        node: the node of the last step.
+    """
 
     switches: int
-    nodes: tuple[int, ...]
+    rank: int
+    node: int
     done: int
+    before: "_Beginning | None" = None
 
 
 def with_fewest_switches(steps: Sequence[ExecutedStep], network: str) -> tuple[Delivery, ...]:
@@ -35,18 +44,23 @@ def with_fewest_switches(steps: Sequence[ExecutedStep], network: str) -> tuple[D
             earlier_rounds = (1 << index) - 1
         needs.append(earlier_rounds | sum(1 << at for at in {sending, *others} if at is not None))
 
-    level = [_Beginning(0, (), 0)]
+    level = [_Beginning(0, 0, -1, 0)]
     for _ in deliveries:
         following: dict[tuple[int, int], _Beginning] = {}
-        for switches, nodes, done in level:
+        for rank, before in enumerate(sorted(level, key=attrgetter("rank", "node"))):
+            undone = ~before.done
             for node, mask in own.items():
-                left = mask & ~done
+                left = mask & undone
                 first = left & -left
-                if left and not needs[first.bit_length() - 1] & ~done:
-                    is_switch = bool(nodes) and nodes[-1] != node
-                    longer = _Beginning(switches + is_switch, (*nodes, node), done | first)
+                if left and not needs[first.bit_length() - 1] & undone:
+                    switches = before.switches + (before.node not in (-1, node))
+                    longer = _Beginning(switches, rank, node, before.done | first, before)
                     key = longer.done, node
                     following[key] = min(longer, following.get(key, longer))
         level = sorted(following.values())[: 1 + _MOST_BEGINNINGS // len(deliveries)]
+    backwards, last = [], level[0]
+    while last.before is not None:
+        backwards.append(last.node)
+        last = last.before
     queues = {node: iter([one for one in deliveries if one.node == node]) for node in own}
-    return tuple(next(queues[node]) for node in level[0].nodes)
+    return tuple(next(queues[node]) for node in reversed(backwards))
