@@ -50,7 +50,8 @@ class Lie(NamedTuple):
 def labels_that_count(message: Message) -> tuple[Label, ...]:
     """Return the different labels in a message that a receiver reads."""
     if isinstance(message, Commit):  # No rule reads the sender's own label.
-        return (label_of(message.final),)
+        final: Prediction | None = message.final  # Edited rules may vote for no label.
+        return () if final is None else (label_of(final),)
     return tuple(dict.fromkeys(labels_in(message)))
 
 

@@ -87,7 +87,8 @@ def labels_in(part: object) -> Iterator[Label]:
     for name in getattr(part, "__dataclass_fields__", ()):
         value = getattr(part, name)
         if name in _LABELS and not is_dataclass(value):
-            yield from labels_of(label_or_batch_of(value))
+            # Edited rules may vote for no label.
+            yield from () if value is None else labels_of(label_or_batch_of(value))
         else:
             for inner in value if name == "evidence" else (value,):
                 yield from labels_in(inner)

@@ -235,7 +235,8 @@ def _claims_in(messages: Sequence[Message]) -> tuple[str, ...]:
     claims, implied = set[str](), set[str]()
     for message in messages:
         labels = [*map(letter, labels_that_count(message))]
-        claims.update(labels if isinstance(message, Commit) else message_in_short(message))
+        is_label = isinstance(message, Commit) and labels
+        claims.update(labels if is_label else message_in_short(message))
         if isinstance(message, Prepare) and len(labels) > 1:
             implied.update(labels)
     return tuple(sorted(claims - implied))

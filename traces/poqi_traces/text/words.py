@@ -59,8 +59,10 @@ Without this limit, a huge node number in a damaged file would produce a huge st
 """
 
 
-def letter(label: Label) -> str:
+def letter(label: Label | None) -> str:
     """Return the letter for ``label``, or a number in parentheses if there is no letter."""
+    if label is None:  # Edited rules may vote for no label.
+        return "None"
     if label == ABSTAINS:
         return "_"
     if label > LARGEST_LABEL:

@@ -133,7 +133,8 @@ class ViewAdversary(Adversary):
         primary = self.config.primary(state.view)
         about = primary, state.view, self.config.named(state.sample)
         for content in self._contents(state) if state.view <= self._last_view else ():
-            if all(label < self.instance.labels for label in content.labels):
+            # Honest nodes of edited rules may have committed None.
+            if all(label is not None and label < self.instance.labels for label in content.labels):
                 for liar in self.liars:
                     if liar == primary or not is_from_primary(content.form):
                         lie = message_of(content, liar, *about)
