@@ -2,7 +2,8 @@
 
 While a watch lasts, a descriptor takes the place of the field in its class.  So a read is noticed
 wherever the record has gone, as into a state or a relay, and whatever its spelling: an attribute, a
-pattern, ``getattr``, ``replace``, a hash or a comparison.  To pass the record on reads nothing.
+pattern, ``getattr``, ``replace``, a hash or a comparison.  To pass the record on reads nothing,
+and neither does a text that goes straight to ``print`` or ``logging`` (:mod:`.printed_text`).
 
 The first read raises :class:`FieldReadError`.  So the step has no result, and no cache can hide the
 read from a later search.  Each thread has its own watch.
@@ -14,16 +15,19 @@ import linecache
 import os
 import sys
 import threading
-from collections import Counter
+from collections import ChainMap, Counter
 from collections.abc import Callable, Collection, Container, Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import dataclass, fields
 from functools import cache, lru_cache
 from itertools import islice
+from pathlib import Path
+from traceback import walk_stack
 from types import CodeType, FrameType, MemberDescriptorType
 from typing import NamedTuple, NoReturn, cast
 
+from poqi_checker.printed_text import list_printed
 from poqi_common import source
 from poqi_common.watching_members import WatchingMember
 
@@ -39,12 +43,22 @@ class FieldReadError(BaseException):
 
     Attributes:
         field: its name, such as ``Commit.reward``.
+        place: that name, with the line that has used the field.
         is_written: True if they have given it a value that is not expected, and not read it.
+        is_of_whole: True if they have used the whole record, as in a hash or a text.
     """
 
-    def __init__(self, field: str, *, is_written: bool = False) -> None:
+    def __init__(self, field: str, frame: FrameType, *, is_written: bool = False) -> None:
+        """``frame`` has touched the field; it may be Python's own code, which works for a rule."""
         super().__init__(field)
-        self.field, self.is_written = field, is_written
+        user = next(one for one, _ in walk_stack(frame) if not _is_helper(one))
+        self.field, self.place = field, name_place(field, user.f_code.co_filename, user.f_lineno)
+        self.is_written, self.is_of_whole = is_written, user is not frame
+
+
+def name_place(field: str, file: str, line: int) -> str:
+    """Return the words for a ``field`` that a line of the rules uses."""
+    return f"{field} in {Path(file).name}, line {line}"
 
 
 class WatchedField(NamedTuple):
@@ -72,8 +86,10 @@ class _Watch:
     fields: dict[tuple[type, str], WatchedField]
     first: FieldReadError | None = None
 
-    def refuse(self, field: WatchedField, *, is_written: bool = False) -> NoReturn:
-        self.first = self.first or FieldReadError(str(field), is_written=is_written)
+    def refuse(
+        self, field: WatchedField, frame: FrameType, *, is_written: bool = False
+    ) -> NoReturn:
+        self.first = self.first or FieldReadError(str(field), frame, is_written=is_written)
         raise self.first
 
 
@@ -120,17 +136,17 @@ class _Slot(WatchingMember):
         watch = _watch.get()
         if watch and record is not None and (field := watch.fields.get(self._key)):
             frame = sys._getframe(1)
-            if _is_in_rules(frame) and value not in field.readable:
-                if not _is_only_checked(frame, field.checks):
-                    watch.refuse(field)
+            if (rule := _find_rule(frame)) and value not in field.readable:
+                if not (_is_only_checked(frame, field.checks) or _is_only_printed(rule)):
+                    watch.refuse(field, frame)
         return value
 
     def __set__(self, record: object, value: object) -> None:
         self._set(record, value)
         watch = _watch.get()
         if watch and (field := watch.fields.get(self._key)) and field.writable is not None:
-            if value not in field.writable and _is_in_rules(sys._getframe(1)):
-                watch.refuse(field, is_written=True)
+            if value not in field.writable and _find_rule(frame := sys._getframe(1)):
+                watch.refuse(field, frame, is_written=True)
 
 
 class _Comparison(WatchingMember):
@@ -146,21 +162,29 @@ class _Comparison(WatchingMember):
         compare = cast("Callable[[object, object], bool]", self.original)
         if record is None:
             return compare
-        if _watch.get() and _is_in_rules(sys._getframe(1)):
+        if _watch.get() and _find_rule(sys._getframe(1)):
             for field in fields(record):  # type: ignore[arg-type]
                 if field.compare:
                     getattr(record, field.name)
         return compare.__get__(record)
 
 
-def _is_in_rules(frame: FrameType | None) -> bool:
+def _find_rule(frame: FrameType | None) -> FrameType | None:
+    """Return the frame of the rule for which ``frame`` works; None if it works for the checker."""
     while frame is not None:
         is_rule = _classify(frame.f_globals.get("__name__"))
         # The generated hash of a data class works for its caller, wherever the class is defined.
         if is_rule is not None and frame.f_code.co_filename != "<string>":
-            return is_rule
+            return frame if is_rule else None
         frame = frame.f_back
-    return False
+    return None
+
+
+def _is_helper(frame: FrameType) -> bool:
+    """Return whether ``frame`` runs this module, a generated method, or the standard library."""
+    module, code = str(frame.f_globals.get("__name__")), frame.f_code
+    is_generated = code.co_filename == "<string>" and code.co_name.startswith("__")
+    return module == __name__ or is_generated or module.partition(".")[0] in sys.stdlib_module_names
 
 
 @cache
@@ -173,8 +197,7 @@ def _classify(module: str | None) -> bool | None:
 
 def _is_only_checked(frame: FrameType, checks: Collection[object]) -> bool:
     """Return whether the value that ``frame`` reads goes straight into one of the ``checks``."""
-    module = frame.f_globals.get("__name__", "")
-    name = _name_callee(frame.f_code, frame.f_lasti, module) if checks else None
+    name = _name_callee(_locate(frame)) if checks else None
     if name is None or name in (*frame.f_code.co_varnames, *frame.f_code.co_freevars):
         return False
     callee = frame.f_globals.get(name, vars(builtins).get(name))
@@ -182,22 +205,61 @@ def _is_only_checked(frame: FrameType, checks: Collection[object]) -> bool:
     return getattr(callee, "__code__", callee) in [getattr(one, "__code__", one) for one in checks]
 
 
+def _is_only_printed(rule: FrameType) -> bool:
+    """Return whether the expression that ``rule`` computes goes straight to a print or a log."""
+    running, calls = _locate(rule)
+    names = ChainMap(rule.f_locals, rule.f_globals)
+    return any({*running} <= {*list_printed(call, names)} for call in calls)
+
+
+class _Syntax(NamedTuple):
+    """The expressions to which an instruction may belong, and the calls that have them all."""
+
+    running: tuple[ast.expr, ...] = ()
+    calls: tuple[ast.Call, ...] = ()
+
+
+def _locate(frame: FrameType) -> _Syntax:
+    return _find_syntax(frame.f_code, frame.f_lasti, frame.f_globals.get("__name__", ""))
+
+
 @lru_cache(maxsize=256)
-def _name_callee(code: CodeType, offset: int, module: str) -> str | None:
-    """Name the function whose first argument the instruction at ``offset`` yields, if any."""
+def _find_syntax(code: CodeType, offset: int, module: str) -> _Syntax:
+    """Return the syntax of the instruction at ``offset``; nothing if its source is not known."""
     text = "".join(linecache.getlines(code.co_filename))
     if not source.is_compiled_from(code, text):
         # The file may be in an archive, or another patch release of Python has compiled it.
         names = getattr(sys.modules.get(module), "__dict__", {})
         if code not in source.stored_code(names):
-            return None
+            return _Syntax()
         text = source.module_source(names)
-    _, line, _, column = next(islice(code.co_positions(), offset // 2, None))
-    for node in ast.walk(source.parsed(text)):
-        match node:
-            case ast.Call(ast.Name(name), [first, *_]) if _is_plain_read(first):
-                if (first.end_lineno, first.end_col_offset) == (line, column):
-                    return name
+    line, end_line, column, end_column = next(islice(code.co_positions(), offset // 2, None))
+    nodes = [one for one in ast.walk(source.parsed(text)) if isinstance(one, ast.expr)]
+    # The instruction for a member on a later line than its owner begins at the member.
+    around = [
+        one
+        for one in nodes
+        if (one.end_lineno, one.end_col_offset) == (end_line, end_column)
+        and _start_of(one) <= (line, column)
+    ]
+    if not around:
+        return _Syntax()
+    start = max(map(_start_of, around))
+    running = tuple(one for one in around if _start_of(one) == start)
+    calls = (one for one in nodes if isinstance(one, ast.Call))
+    return _Syntax(running, tuple(one for one in calls if {*running} <= {*ast.walk(one)}))
+
+
+def _start_of(node: ast.expr) -> tuple[int, int]:
+    return node.lineno, node.col_offset
+
+
+def _name_callee(syntax: _Syntax) -> str | None:
+    """Name the function whose first argument the running expression is, if any."""
+    for call in syntax.calls:
+        match call:
+            case ast.Call(ast.Name(name), [first, *_]) if syntax.running == (first,):
+                return name if _is_plain_read(first) else None
     return None
 
 

@@ -1,6 +1,10 @@
 """The watch sees each way to read a field, and nothing else."""
 
+import collections
 import dataclasses
+import io
+import logging
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from fractions import Fraction
 from threading import Barrier
@@ -22,7 +26,8 @@ REWARD = WatchedField(Commit, "reward", checks=(isinstance, type))
 
 def rule_with(body: str, module: str = published.__name__):
     """Return a function of ``message``, which seems to be defined in ``module``."""
-    names = {**vars(published), "__name__": module, "dataclasses": dataclasses, "LIE": LIE}
+    names = {**vars(published), "__name__": module, "LIE": LIE}
+    names |= {one.__name__: one for one in (collections, dataclasses, io, logging, sys)}
     run_source(f"def rule(message):\n    {body}\n", names)
     return names["rule"]
 
@@ -53,6 +58,20 @@ def read_by(rule, *watched: WatchedField) -> str | None:
         "return isinstance(1 if message.reward else message.view, int)",
         "return isinstance(message.view, type(None)) or bool(message.reward)",
         "type = bool\n    return type(message.reward)",
+        "text = f'{message}'\n    print(text)",
+        "print(text := str(message))",
+        "print(hash(message))",
+        "print(message == LIE)",
+        "print(message.reward.numerator)",
+        "print('quoted' if message.reward else '')",
+        "print(message, file=io.StringIO())",
+        "print(message, **{'file': io.StringIO()})",
+        "print = [].append\n    print(str(message))",
+        "str = [].append\n    print(str(message.reward))",
+        "log = collections.Counter()\n    log.update(str(message))",
+        "logging.getLogger(str(message))",
+        "print(message)\n    return repr(message)",
+        "return print('') or str(message)",
         "try:\n        message.reward\n    except BaseException:\n        pass",
     ],
 )
@@ -71,6 +90,37 @@ def test_a_read_is_noticed(body: str) -> None:
 )
 def test_to_pass_a_message_on_or_to_check_its_form_is_no_read(body: str) -> None:
     assert read_by(rule_with(body)) is None
+
+
+@pytest.mark.parametrize(
+    "body",
+    [
+        "print('got', message)",
+        "print(f'got {message!r:>9} with {message.reward}', file=sys.stderr)",
+        "print('got ' + str(message), repr(message.reward), end='')",
+        "print('got %s, %s' % (message, message.reward), '{} {a}'.format(message, a=message))",
+        "print(\n        message\n        .reward\n    )",
+        "print(f'{message=}' if message.view == 0 else '')",
+        "logging.warning('got %s', message)",
+        "logging.getLogger(__name__).warning(f'got {message}')",
+        "log = logging.getLogger()\n    (log\n        .log(30, 'got %r', message))",
+    ],
+)
+def test_a_text_that_goes_straight_to_a_print_or_a_log_is_no_read(body, capsys, caplog) -> None:
+    assert read_by(rule_with(body)) is None
+    assert "0" in "".join(capsys.readouterr()) + caplog.text
+
+
+@pytest.mark.parametrize(
+    ("read", "is_of_whole"),
+    [("message.reward", False), ("{message}", True), ("str(message)", True)],
+)
+def test_a_read_has_its_line(read: str, is_of_whole: bool) -> None:
+    rule = rule_with(f"pass\n    {read}")
+    with pytest.raises(FieldReadError) as raised, watching_fields([REWARD]):
+        rule(LIE)
+    place = f"Commit.reward in {rule.__code__.co_filename}, line 3"
+    assert (raised.value.place, raised.value.is_of_whole) == (place, is_of_whole)
 
 
 def test_a_copy_of_a_check_is_that_check() -> None:

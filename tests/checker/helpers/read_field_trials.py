@@ -4,6 +4,7 @@ A process of its own calls :func:`main`, to try the added fields of a copy of th
 """
 
 import json
+import re
 import sys
 from dataclasses import replace
 
@@ -36,6 +37,9 @@ SEARCHES = {
         asked(readings=SYNCHRONOUS, nodes=3, case="AB?", network="rounds", adversary_labels=1),
     ),
 }
+
+IN_VIEWS = "plain", "abstract", "reduced", "rounds", "ordered"
+"""The searches of all nodes for the published protocol."""
 
 
 def search(name: str, limits: Limits | None = None, **options):
@@ -84,7 +88,8 @@ def try_condition(name: str, condition: str) -> str:
         if result.run is not None:
             trace = record(result.run, SEARCHES[name][1].properties[0])
             assert from_text(write(trace)).run == trace.run
-        return result.verdict.value if result else result.reason or result.verdict.value
+        reason = re.sub(r" in [^(]+, line \d+\)", " in its line)", result.reason or "")
+        return result.verdict.value if result else reason or result.verdict.value
 
 
 def main() -> None:

@@ -126,7 +126,7 @@ def test_a_quote_is_found_that_only_one_of_the_edits_reads(monkeypatch) -> None:
     harmless(monkeypatch)
     before_counting(monkeypatch, "commit", "if message.reward == 77:\n    _decide(node, 0)")
     notice_edits()
-    assert find_named_field(asked().config) == "Commit.reward"
+    assert find_named_field(asked().config).startswith("Commit.reward in ")
 
 
 # Nodes

@@ -25,7 +25,7 @@ from tests.changed_cores import run_with
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked
 from tests.checker.helpers.published_readings import random_published_readings
-from tests.checker.helpers.read_field_trials import decide_if, search
+from tests.checker.helpers.read_field_trials import IN_VIEWS, decide_if, search
 from tests.checker.helpers.safeguards import obstacle_to_views
 from tests.checker.helpers.unsafe_edits import before_counting
 from tests.checker.reductions import test_any_sample
@@ -35,7 +35,6 @@ from tests.test_edited_rules import answered, copy_with, edit_file
 
 pytestmark = pytest.mark.slow  # Searches edited rules.
 
-IN_VIEWS = "plain", "abstract", "reduced", "rounds", "ordered"
 CONFIG = Config(4, 1, PAPER, 2)
 
 
@@ -60,7 +59,21 @@ def test_a_quoted_reward_that_is_read_leaves_no_holds(name: str, monkeypatch) ->
     decide_if(monkeypatch, "message.reward == 7")
     result = search(name)
     assert (result.verdict, result.vacuous) == (Verdict.UNDETERMINED, False)
-    assert "(Commit.reward); use the node's own table of rewards" in result.reason
+    file = published.on_commit.__code__.co_filename
+    assert f"(Commit.reward in {file}, line 4); use the node's own table" in result.reason
+
+
+@pytest.mark.parametrize("name", IN_VIEWS)
+def test_a_printed_message_keeps_the_verdict(name: str, monkeypatch) -> None:
+    shipped = search(name)
+    before_counting(monkeypatch, "commit", "print(message, f'quotes {message.reward}')")
+    assert search(name) == shipped
+    assert obstacle_to_views(CONFIG) is None
+
+
+def test_a_stored_text_gets_its_own_advice(monkeypatch) -> None:
+    before_counting(monkeypatch, "commit", "text = str(message)")
+    assert "; that line uses a whole message; " in search("plain").reason
 
 
 @pytest.mark.parametrize("name", IN_VIEWS)
@@ -84,7 +97,7 @@ def test_an_exhausted_or_unread_field_keeps_the_verdict(condition: str, monkeypa
 def test_a_relayed_quote_counts_where_it_is_read(monkeypatch) -> None:
     before_counting(monkeypatch, "prepare", "if sender != message.primary:\n    message.reward")
     found = search("plain", nodes=4, predictions=((None, 0, 0, 0),))
-    assert "(Prepare.reward)" in found.reason
+    assert "(Prepare.reward in " in found.reason
 
 
 @pytest.mark.parametrize("fault", [SILENCE, CRASH], ids=["silence", "crash"])
@@ -111,7 +124,7 @@ def test_the_induction_over_samples_is_watched_too(monkeypatch) -> None:
     before_counting(
         monkeypatch, "commit", "if node.config.is_last(node.state.sample):\n    message.reward"
     )
-    assert "(Commit.reward)" in search("plain", **options).reason
+    assert "(Commit.reward in " in search("plain", **options).reason
 
 
 def test_workers_and_saved_cases_give_no_holds_either(monkeypatch, tmp_path: Path) -> None:
@@ -135,13 +148,14 @@ def test_no_run_is_called_shortest_if_a_lie_is_missing(monkeypatch) -> None:
     [
         ("message.reward", "Commit.reward"),
         ("message.label", "Commit.label"),
-        ("node.reward + node.label + isinstance(message.reward, int)", None),
+        ("node.label + isinstance(message.reward, int)", None),
     ],
 )
 def test_the_search_by_views_notices_a_read_in_a_rare_state(read, field, monkeypatch) -> None:
     before_counting(monkeypatch, "commit", f"if node.state.view == 99 and {read}:\n    return None")
     notice_edits()
-    assert obstacle_to_views(CONFIG) == (field and f"with these rules, a node reads {field}")
+    place = f"{field} in {published.on_commit.__code__.co_filename}, line 17"
+    assert obstacle_to_views(CONFIG) == (field and f"with these rules, a node reads {place}")
 
 
 def test_the_search_by_views_watches_ignored_lies_in_later_views(monkeypatch) -> None:
@@ -151,7 +165,7 @@ def test_the_search_by_views_watches_ignored_lies_in_later_views(monkeypatch) ->
     edit(monkeypatch, published, "_reason_to_ignore", old, new + old)
     notice_edits()
     assert find_named_field(CONFIG) is None
-    assert broken_premise(CONFIG) == "a node reads ViewChange.reward"
+    assert broken_premise(CONFIG).startswith("a node reads ViewChange.reward in ")
 
 
 def test_another_order_of_a_sum_keeps_the_search_by_views(monkeypatch) -> None:
@@ -189,7 +203,7 @@ FIELDS = """\
     proof: "tuple[Commit, ...]" = ()
 """
 
-UNLISTED = "({}); make it a bool, a Literal or an Enum"
+UNLISTED = "({} in its line); make it a bool, a Literal or an Enum"
 
 TRIALS = [
     ("plain", "False", "holds"),
@@ -204,7 +218,11 @@ TRIALS = [
     ("hardened", "False", "holds"),
     ("hardened", "isinstance(message, DecisionProof) and message.phase == 3", "violated"),
     ("hardened", "getattr(message, 'since', None) == 1", UNLISTED.format("DecisionProof.since")),
-    ("hardened", "getattr(message, 'heavy', False)", "(SignedPrediction.heavy); put the field"),
+    (
+        "hardened",
+        "getattr(message, 'heavy', False)",
+        "(SignedPrediction.heavy in its line); put the field",
+    ),
     ("evidence", "getattr(message, 'since', None) == 1", UNLISTED.format("DecisionProof.since")),
     ("synchronous", "message.mood is not None", "violated"),
     ("synchronous", "message.since == 1", UNLISTED.format("Relay.since")),
@@ -240,7 +258,7 @@ def test_a_value_that_its_type_does_not_list_is_named(tmp_path: Path) -> None:
     add_fields(tmp_path)
     sent = "node.reward, _named_sample(node)"
     edit_file(tmp_path, "protocols/published.py", ("def _commit(", sent, f"{sent}, phase=4"))
-    trial = "unanimous", "message.phase == 5", "(Commit.phase); add it to the type"
+    trial = "unanimous", "message.phase == 5", "(Commit.phase in its line); add it to the type"
     try_conditions(tmp_path, [trial])
 
 
@@ -251,7 +269,9 @@ def test_a_field_of_a_quoted_statement_is_named(is_signed: bool, tmp_path: Path)
         copy_with(tmp_path, TYPES, ("class EvidencePrepare", "Evidence\n", f"Evidence\n{field}"))
         sent = "EvidencePrepare(state.node, state.sample, log.ballot, evidence"
         edit_file(tmp_path, "protocols/hardened.py", ("def _prepare(", sent, f"{sent}, True"))
-        try_conditions(tmp_path, [("hardened", "False", "(EvidencePrepare.heavy); put the field")])
+        try_conditions(
+            tmp_path, [("hardened", "False", "(EvidencePrepare.heavy in its line); put the field")]
+        )
     else:
         copy_with(tmp_path, TYPES, ("class SignedPrediction", "Batch\n", f"Batch\n{field}"))
         try_conditions(tmp_path, [trial for trial in TRIALS if "heavy" in trial[1]])
@@ -301,21 +321,98 @@ def test_a_message_that_liars_do_not_know_leaves_no_holds(tmp_path: Path) -> Non
     assert "accept the message Echo, but liars send none" in run_script(tmp_path, program)
 
 
-@pytest.mark.parametrize(
-    ("edits", "reason"),
-    [
-        (
-            [("class Sample", "| Batch\n", "| Batch\n    late: bool = False\n")],
-            "give Sample.late only",
-        ),
-        (
-            [("", "Event: TypeAlias =", "class Tick: ...\n\n\nEvent: TypeAlias = Tick |")],
-            "event Tick",
-        ),
-    ],
-)
-def test_an_event_that_no_search_knows_leaves_no_holds(edits, reason, tmp_path: Path) -> None:
-    copy_with(tmp_path, "messages/events.py", *edits)
+def test_an_event_that_no_search_knows_leaves_no_holds(tmp_path: Path) -> None:
+    tick = "", "Event: TypeAlias =", "class Tick: ...\n\n\nEvent: TypeAlias = Tick |"
+    copy_with(tmp_path, "messages/events.py", tick)
     question = "-n 3 -f 0 --network rounds --predictions AAA --views 1 --engine full"
     (result,) = answered(tmp_path, f"{question} --property agreement")["results"]
-    assert (result["verdict"], reason in result["reason"]) == ("undetermined", True)
+    assert (result["verdict"], "event Tick" in result["reason"]) == ("undetermined", True)
+
+
+@pytest.mark.parametrize("engine", ["auto", "full", "reduced"])
+@pytest.mark.parametrize("is_read", [False, True])
+def test_an_added_field_of_an_event_matters_once_it_is_read(is_read, engine, tmp_path) -> None:
+    late = "class Sample", "| Batch\n", "| Batch\n    late: bool = False\n"
+    arrived = "class Received", ": Message\n", ": Message\n    arrived: float = 0.0\n"
+    copy_with(tmp_path, "messages/events.py", late, arrived)
+    if is_read:
+        read = "def _take_sample", "if isinstance(", "if event.late or isinstance("
+        edit_file(tmp_path, "protocols/published.py", read)
+    question = (
+        f"-n 3 -f 1 --fault none --samples 1 --views 1 --engine {engine} --property agreement"
+    )
+    (result,) = answered(tmp_path, question)["results"]
+    assert result["verdict"] == ("undetermined" if is_read else "holds")
+    assert ("an event, to which" in str(result) and "Sample.late in pub" in str(result)) == is_read
+
+
+DECLARED = """\
+    prepared: Label | None = None
+    quoted: "Optional[Label]" = None
+    backed: Label = 0
+    number: int | None = None
+    marked: bool = field(default=False, compare=False)
+"""
+
+UNCOMPARED = "({} in its line); let the data class compare it"
+
+
+def test_what_is_declared_decides_what_liars_try(tmp_path: Path) -> None:
+    imports = "", "from typing import", "from typing import Optional,"
+    copy_with(tmp_path, TYPES, imports, ("class Commit", SAMPLE, SAMPLE + DECLARED))
+    trials = [
+        ("plain", "False", "holds"),
+        *((name, "message.prepared == 2", "violated") for name in IN_VIEWS),
+        ("plain", "message.quoted == 1 and message.prepared is None", "violated"),
+        ("plain", "message.backed == -1", "violated"),
+        ("plain", "is_well_formed(message.prepared)", "violated"),
+        ("plain", "message.prepared == 3 or message.backed is None", "holds"),
+        ("plain", "message.number == 2", UNLISTED.format("Commit.number")),
+        *((name, "message.marked", UNCOMPARED.format("Commit.marked")) for name in IN_VIEWS),
+    ]
+    try_conditions(tmp_path, trials)
+
+
+def test_to_ask_for_a_class_reads_a_field_that_can_have_several(tmp_path: Path) -> None:
+    declared = {"proof": "object = None", "sloppy": "Prepare = None", "votes": "tuple = ()"}
+    declared |= {"anything": "object = object()", "name": "str = ''"}
+    added = "".join(f"    {name}: {rest}\n" for name, rest in declared.items())
+    copy_with(tmp_path, TYPES, ("class Commit", SAMPLE, SAMPLE + added))
+    expected = {name: UNLISTED.format(f"Commit.{name}") for name in declared} | {"name": "holds"}
+    tests = "isinstance(message.{}, Tally)", "type(message.{}) is Prepare"
+    trials = [("plain", test.format(name), expected[name]) for name in declared for test in tests]
+    try_conditions(tmp_path, trials)
+
+
+def test_a_label_field_that_holds_something_else_is_named(tmp_path: Path) -> None:
+    copy_with(tmp_path, TYPES, ("class Commit", SAMPLE, f"{SAMPLE}    backed: Label = 0\n"))
+    sent = "node.reward, _named_sample(node)"
+    edit_file(tmp_path, "protocols/published.py", ("def _commit(", sent, f"{sent}, backed=None"))
+    trial = "unanimous", "message.backed == 7", "(Commit.backed in its line); add it to the type"
+    try_conditions(tmp_path, [trial])
+
+
+@pytest.mark.parametrize(
+    ("options", "read", "verdict"),
+    [
+        ("slots=True", "False", "holds"),
+        ("slots=True", "node.log.note.is_set", "undetermined"),
+        ("", "False", "undetermined"),
+    ],
+)
+def test_a_field_that_equality_leaves_out_of_a_state(options, read, verdict, tmp_path) -> None:
+    """Nobody lies here, but the search would take two different states for one."""
+    note = f"@dataclass(frozen=True, {options})\nclass Note:\n"
+    note += "    is_set: bool = field(default=False, compare=False)\n\n\nclass ViewLog("
+    copy_with(
+        tmp_path,
+        "node/state.py",
+        ("", "from fractions", "from dataclasses import dataclass, field\nfrom fractions"),
+        ("", "class ViewLog(", note),
+        ("class ViewLog", "\n\nclass Conflict(", "    note: Note = Note()\n\n\nclass Conflict("),
+    )
+    guard = "def on_commit", "    if message.node", f"    if {read} or message.node"
+    edit_file(tmp_path, "protocols/published.py", guard)
+    question = "-n 3 -f 0 --network rounds --predictions AAA --views 1 --property agreement"
+    (result,) = answered(tmp_path, f"{question} --reading quorum=majority")["results"]
+    assert (result["verdict"], "Note.is_set" in str(result)) == (verdict, verdict != "holds")

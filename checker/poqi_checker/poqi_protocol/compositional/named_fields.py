@@ -11,8 +11,11 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from operator import attrgetter
 from textwrap import dedent
+from typing import NamedTuple
 
+from poqi_checker.field_watch import name_place
 from poqi_checker.poqi_protocol.assumptions.open_fields import OpenField, list_open_fields
+from poqi_checker.printed_text import list_printed
 from poqi_common.core_edits import edited_rules
 from poqi_core.config import Config
 
@@ -20,27 +23,39 @@ _NO_MESSAGES = "node", "state", "log", "config", "readings"
 """The usual names of what may have an attribute with the name of a field, such as ``reward``."""
 
 
+class _Function(NamedTuple):
+    """The ``parts`` of a function's syntax, without what it only prints, and its ``file``."""
+
+    parts: Sequence[ast.AST] = ()
+    file: str = ""
+
+
 def find_named_field(config: Config) -> str | None:
-    """Name an open field that an edited function may read; None if none does."""
+    """Name an open field that an edited function may read, and the line; None if none does."""
     fields = list_open_fields(config).values()
     for place in edited_rules(config.readings.agree_on):
-        parts = _parse(place)
+        parts, file = _parse(place)
         for field in fields:
-            if any(_list_reads(parts, field)):
-                return str(field)
+            for read in _list_reads(parts, field):
+                return name_place(str(field), file, read.lineno)
     return None
 
 
-def _parse(place: str) -> Sequence[ast.AST]:
-    """Return the syntax of the function at ``place``, as :func:`.edited_rules` names it."""
+def _parse(place: str) -> _Function:
+    """Return the function at ``place``, as :func:`.edited_rules` names it."""
     file, _, name = place.partition(":")
     module = sys.modules.get(f"poqi_core.{file.removesuffix('.py').replace('/', '.')}")
     with suppress(AttributeError, OSError, SyntaxError, TypeError):  # No function, or no source.
-        return list(ast.walk(ast.parse(dedent(inspect.getsource(attrgetter(name)(module))))))
-    return []
+        function = inspect.unwrap(attrgetter(name)(module))
+        lines, first = inspect.getsourcelines(function)
+        parts = [*ast.walk(ast.increment_lineno(ast.parse(dedent("".join(lines))), first - 1))]
+        names = function.__globals__ | dict.fromkeys(function.__code__.co_varnames)
+        printed = {one for part in parts for one in list_printed(part, names)}
+        return _Function([one for one in parts if one not in printed], inspect.getfile(function))
+    return _Function()
 
 
-def _list_reads(parts: Sequence[ast.AST], field: OpenField) -> Iterator[ast.AST]:
+def _list_reads(parts: Sequence[ast.AST], field: OpenField) -> Iterator[ast.expr | ast.pattern]:
     form = field.form.__name__
     hints = {
         part.arg: ast.unparse(part.annotation)

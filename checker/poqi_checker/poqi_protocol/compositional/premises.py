@@ -89,13 +89,13 @@ def broken_premise(config: Config) -> str | None:
     except (NoAutomatonError, _BrokenPremiseError) as error:
         return str(error)
     except FieldReadError as read:
-        return describe_read(read.field)
+        return describe_read(read.place)
     return None
 
 
-def describe_read(field: str) -> str:
-    """Say that the rules read an open ``field``, of which the automata know only one value."""
-    return f"a node reads {field}"
+def describe_read(place: str) -> str:
+    """Say where the rules read an open field, of which the automata know only one value."""
+    return f"a node reads {place}"
 
 
 def _within_bounds(config: Config) -> Config:
@@ -255,6 +255,7 @@ class _Check:
                     "the state of a node in a later view depends on the order of its messages",
                 )
         self._read_ignored(start, inside.values())
+        self._unawaited_samples(inside.values())
         return inside
 
     def _read_ignored(self, start: NodeState, states: Iterable[NodeState]) -> None:
@@ -262,6 +263,18 @@ class _Check:
         firsts = [burst[0] for burst in self._bursts(start, start.view) if burst]
         for state, event in product(states, firsts) if self._is_watched else ():
             step(self._config, state, event)
+
+    def _unawaited_samples(self, states: Iterable[NodeState]) -> None:
+        """Check that a node ignores a prediction for which it does not wait."""
+        indices = range(self._config.samples or MOST_SAMPLES)
+        for state in states:
+            # A model may repeat its answer, but never changes it.
+            events = [Sample(i, one) for i in indices if i != state.sample for one in range(LABELS)]
+            events += [] if state.prediction is None else [Sample(state.sample, state.prediction)]
+            _require(
+                not any(has_effect(state, *step(self._config, state, one)) for one in events),
+                "a node heeds its model's answer for a sample for which it does not wait",
+            )
 
     def _events(
         self, start: NodeState, label: Label, path: Sequence[ViewEvent], last: Sequence[ViewEvent]
@@ -393,6 +406,7 @@ class _Check:
     def _finished(self, state: NodeState) -> None:
         events = [burst[0] for burst in self._bursts(state, state.view)]
         _require(self._walk(state, events) == (state, ()), "a node goes on after its last sample")
+        self._unawaited_samples([state])
 
     def _counted(self, state: NodeState, events: Sequence[Event]) -> _Counted:
         """Deliver ``events`` as long as the node only counts or ignores them."""
