@@ -6,7 +6,7 @@
 
 Each check has a patched copy of ``poqi_core``, an empty cache and one worker.  The unit of time is
 README's check.  The script fails if a verdict is wrong, a trace does not replay, or the repair
-takes over 200 units or 3 GiB.
+takes over 400 units or 3 GiB.
 
 With ``--beside``, it compares the CPU time of two installations instead, in turns, on four cases:
 one for each place of the liar.  The cases of an installation share one cache, since a check of all
@@ -33,7 +33,7 @@ OF_THE_REPAIR = "--abstract rewards,heard,sample --property agreement,total-orde
 
 CASES = "AAB?", "AA?B", "A?AB", "?AAB"
 
-MOST_UNITS = 200
+MOST_UNITS = 400
 MOST_MEBIBYTES = 3 * 1024
 
 
@@ -137,7 +137,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--beside", metavar="PYTHON", help="the Python of another installation")
     parser.add_argument("--only", metavar="WORDS", default="", help="only lines with these words")
-    parser.add_argument("--all-cases", action="store_true", help="compare all 16 cases, not four")
+    parser.add_argument("--all-cases", action="store_true", help="compare all cases, not four")
     options = parser.parse_args()
     if options.beside:
         compare(str(Path(options.beside).absolute()), [""] if options.all_cases else CASES)

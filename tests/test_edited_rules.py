@@ -64,20 +64,20 @@ def test_a_rule_that_orders_labels(tmp_path: Path) -> None:
     found = answered(tmp_path, "--byzantine 0 -n 3 -f 1 --views 1 --property unanimity")
     (unanimity,) = found["results"]
     assert (unanimity["verdict"], unanimity["predictions"]) == ("violated", "?BB")
-    assert "more with labels than compare them" in found["notes"][0]
+    assert "do not treat all labels, nodes or views alike" in found["notes"][0]
 
 
 @pytest.mark.slow  # Checks an edited copy of the core.
 def test_votes_that_expire_and_come_again(tmp_path: Path) -> None:
     """The checker notices if a repeated vote can have an effect.
 
-    Usually, the checker relies on the rule that a repeated vote has no effect.  The test edits the
+    The ordered search relies on the rule that a repeated vote has no effect.  The test edits the
     protocol so that the primary's proposal deletes all votes against the primary.  If such a vote
     is repeated, it counts again.
     """
     wiped = "agreed=agrees)", "agreed=agrees, objectors=0)"
     copy_with(tmp_path, "protocols/published.py", ("def on_preprepare", *wiped))
-    question = "-n 4 -f 1 --byzantine none --predictions AAAA --views 1 --engine reduced"
+    question = "-n 4 -f 1 --byzantine none --predictions AAAA --views 1 --network ordered"
     assert "ignore events that can have an effect later" in answered(tmp_path, question)["notes"][0]
 
 

@@ -9,18 +9,26 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from poqi_checker.budget import Limits
+from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
 from poqi_checker.poqi_protocol.assumptions.added_messages import require_usable_messages
+from poqi_checker.poqi_protocol.assumptions.non_labels import list_sent_non_labels
 from poqi_checker.poqi_protocol.planner.conclusion import conclude
 from poqi_checker.poqi_protocol.planner.methods import ask_in_order
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.deciding_bounds import with_deciding_bounds
 from poqi_checker.poqi_protocol.results.declared_parts import UndeclaredPartError
+from poqi_checker.poqi_protocol.results.tested_premises import with_tested_premises
 from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
 from poqi_checker.progress import Progress
 from poqi_checker.question import Question
 from poqi_checker.safeguards import Safeguards
 from poqi_common.rule_errors import blame_edit
+
+_HANDLE_NON_LABELS = (
+    "liars send an abstention or None wherever your validation accepts it, so handle it in that "
+    "rule, or refuse it in message_validity.py"
+)
 
 
 def answer(
@@ -47,10 +55,13 @@ def answer(
         partial = PartialAnswer(question, limits or Limits(), report, started)
         try:
             ask_in_order(partial)
-            return with_deciding_bounds(question, conclude(partial))
+            found = with_tested_premises(question, conclude(partial))
+            return with_deciding_bounds(question, found)
         except UndeclaredPartError as error:
             declared = tuple(map(error.declared_in, question.properties))
             question = replace(question, properties=declared)
         except Exception as error:
-            blame_edit(error)
+            blamed = blame_edit(error)
+            if blamed and list_sent_non_labels(question.config, question.safeguards):
+                raise RuleRaisesError(f"{blamed}; {_HANDLE_NON_LABELS}") from error
             raise

@@ -5,7 +5,7 @@ for one without an answer.
 """
 
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from functools import cached_property
 from typing import TypeAlias
@@ -122,6 +122,12 @@ def parse_patterns(text: str) -> tuple[Pattern, ...]:
 def faulty_in(pattern: Pattern) -> tuple[int, ...]:
     """Return the faulty nodes of a pattern, in ascending order."""
     return tuple(node for node, label in enumerate(pattern) if label is None)
+
+
+def is_renaming(patterns: Iterable[Pattern]) -> bool:
+    """Return True unless the labels first occur in the order A, B, C, as in canonical patterns."""
+    labels = dict.fromkeys(label for row in patterns for label in row if label is not None)
+    return [*labels] != [*range(len(labels))]
 
 
 def largest_agreement(pattern: Pattern) -> int:

@@ -12,6 +12,9 @@ from poqi_core.config import Config
 from poqi_core.node.state import initial
 from poqi_core.protocols.running_timers import added_timers
 
+_VALIDATION_WITH_STATE = "step.py", "node/message_validity.py:reason_to_ignore"
+"""The code that has a node's state at hand while a message's labels are not validated yet."""
+
 
 class Safeguards(NamedTuple):
     """The safeguards of one check; the shipped rules need none.
@@ -21,9 +24,12 @@ class Safeguards(NamedTuple):
         proves_again: what CI has proved of the shipped rules does not count.
         attacks_first: no random run is spared, and some come before and between the searches.
         tries_everything: the plain search skips nothing, and the others check more of what they do.
+            For the published protocol, the reduced search skips nothing either, and neither of
+            the two renames labels.
         watches_steps: the searches watch which fields are read, and where nodes go on forever.
         tests_holds: a ``holds`` gets a cross-check, further tests, and a list of unreached lines.
         has_other_timers: ``timers()`` is edited, so what knows only the shipped ones steps aside.
+        has_other_validation: whether a message is well-formed may depend on the node's state.
     """
 
     are_rules_edited: bool = False
@@ -33,6 +39,7 @@ class Safeguards(NamedTuple):
     watches_steps: bool = False
     tests_holds: bool = False
     has_other_timers: bool = False
+    has_other_validation: bool = False
 
     @classmethod
     def of(cls, config: Config) -> Self:
@@ -47,6 +54,7 @@ class Safeguards(NamedTuple):
             watches_steps=True,
             tests_holds=True,
             has_other_timers=any(map(_is_of_timers, edits)) or _begins_with_added_timer(config),
+            has_other_validation=any(edit.startswith(_VALIDATION_WITH_STATE) for edit in edits),
         )
 
 

@@ -20,8 +20,9 @@ from poqi_core.protocols import published
 from tests.checker.helpers.check_command import report
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked, begun, holding
+from tests.checker.helpers.read_field_trials import decide_if
 from tests.checker.helpers.safeguards import with_safeguards
-from tests.checker.helpers.unsafe_edits import decide_on_three_labels, harmless
+from tests.checker.helpers.unsafe_edits import before_counting, decide_on_three_labels, harmless
 from tests.soaking import scaled
 
 SMALL = {"nodes": 3, "views": 1}
@@ -58,6 +59,30 @@ def test_the_shipped_rules_pass_the_cross_check(monkeypatch) -> None:
     assert "violates" not in notes
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("condition", "verdict"),
+    [
+        ("message.label == 2 and message.final == 0", "violated"),
+        ("message.reward == 7", "undetermined"),
+    ],
+)
+def test_the_cross_check_watches_what_the_rules_read(condition, verdict, monkeypatch) -> None:
+    decide_if(monkeypatch, condition)
+    for _ in range(2):  # The cache must not keep such a search as a finished one.
+        (result,) = checked(asked(case="AB?", network="rounds", **SMALL))[0].results
+        assert result.verdict.value == verdict
+        assert ("(Commit.reward in " in (result.reason or "")) == (verdict == "undetermined")
+
+
+@pytest.mark.slow
+def test_the_cross_check_renames_no_labels(monkeypatch) -> None:
+    lower = "if node.label == 1 and final_label == 0:\n    return _decide(node, 0)"
+    before_counting(monkeypatch, "commit", lower)
+    (result,) = checked(asked("unanimity", byzantine=(0,), **SMALL))[0].results
+    assert (result.predictions, result.cross_check.is_refuted) == (("?BB",), True)
+
+
 def test_shipped_rules_pay_nothing(monkeypatch) -> None:
     forbid_searches(monkeypatch)
     answer, notes = checked(asked(**SMALL))
@@ -70,7 +95,7 @@ def test_shipped_rules_pay_nothing(monkeypatch) -> None:
     [
         (CheckMethod.ONE_NODE, "integrity", "auto", True),
         (CheckMethod.COMPOSED, "agreement", "composed", True),
-        (CheckMethod.REDUCED, "agreement", "auto", True),  # Views have settled some cases.
+        (CheckMethod.REDUCED, "agreement", "auto", False),
         (CheckMethod.REDUCED, "agreement", "reduced", False),
         (CheckMethod.STATE_SETS, "agreement", "auto", False),
         (CheckMethod.COMPOSED, "termination", "auto", False),
@@ -108,8 +133,8 @@ def test_each_faulty_node_gets_a_case_before_the_rest(monkeypatch) -> None:
         return search(engine, case, *rest)
 
     monkeypatch.setattr(StateSetEngine, "answer", note_liar)
-    assert checked(asked(**SMALL))[1].endswith("in 6 of 6 cases with 1 sample")
-    assert liars == [0, 0, 1, 2, 1, 2]
+    assert checked(asked(**SMALL))[1].endswith("in 12 of 12 cases with 1 sample")
+    assert liars == [0, 0, 1, 2, 1, 2, 0, 0, 1, 1, 2, 2]
 
 
 @pytest.mark.slow
@@ -128,7 +153,7 @@ def test_a_limit_leaves_the_holds_and_says_so(limits, ending, monkeypatch) -> No
         monkeypatch.setattr(cross_check, "WORK", 100)
     answer, notes = checked(asked(**SMALL), **limits)
     assert (bool(answer), answer.exhausted) == (True, None)
-    assert notes.endswith(f"in 0 of 6 cases with 1 sample; {ending}")
+    assert notes.endswith(f"in 0 of 12 cases with 1 sample; {ending}")
 
 
 @pytest.mark.slow

@@ -11,6 +11,7 @@ from poqi_checker.poqi_protocol.results.check_identity import identify_check
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_checker.safeguards import Safeguards
 from poqi_core import Config
+from poqi_core.node import message_validity
 from poqi_core.protocols import published
 from poqi_core.readings import HARDENED
 from tests.checker.helpers.edited_functions import edit
@@ -41,8 +42,12 @@ def test_only_an_edit_of_the_checked_protocol_needs_safeguards(monkeypatch) -> N
     edit_harmlessly(monkeypatch)
     assert not any(Safeguards.of(Config(4, 1, HARDENED)))
     safeguards = Safeguards.of(Config(4, 1))._asdict()
-    assert [name for name, is_on in safeguards.items() if not is_on] == ["has_other_timers"]
+    assert [name for name, is_on in safeguards.items() if not is_on] == [
+        "has_other_timers",
+        "has_other_validation",
+    ]
     edit_harmlessly(monkeypatch, "timers")
+    edit(monkeypatch, message_validity, "reason_to_ignore", "not 0 <=", "not -0 <=")
     assert all(Safeguards.of(Config(4, 1)))
 
 

@@ -429,7 +429,7 @@ def test_rules_that_are_edited_in_memory_start_the_check_again(monkeypatch, tmp_
     monkeypatch.setattr(Thresholds, "quorum", property(lambda self: settings.size))
     assert "(views is 1 there, and 2 here)" in refusal(replace(SMALL, views=2), tmp_path)
     assert "of other code (the rules differ), so" in restart(SMALL, tmp_path)
-    assert check(SMALL, tmp_path)[1].found == 6
+    assert check(SMALL, tmp_path)[1].found == 12  # With the renamed cases.
     settings.size = 1
     assert "(the rules differ)" in restart(SMALL, tmp_path)
     monkeypatch.undo()

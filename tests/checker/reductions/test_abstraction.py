@@ -212,7 +212,7 @@ def test_an_abstract_run_that_is_not_real_gives_no_violation(monkeypatch) -> Non
     old = "_replace(prediction=event.prediction"
     edit(monkeypatch, published, "_take_sample", old, f"{old}, heard=(event.prediction,) * 4")
     edit(monkeypatch, published, "_decide", "state.sample, label,", "state.sample, state.heard[0],")
-    first, second = (case_of(text, faults=1, fault=NONE, views=1) for text in ("AAAB", "BBBA"))
+    first, second = (case_of(text, faults=1, fault=NONE, views=1) for text in ("AAAB", "ABBB"))
     edit(monkeypatch, published, "_count_commit", "if has_quorum", "if node.id < 3 and has_quorum")
     assert judge(first, (), AGREEMENT, [second]) is Status.HOLDS
     assert judge(first, FIELDS, AGREEMENT, [second]) is Status.SPURIOUS

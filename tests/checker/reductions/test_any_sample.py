@@ -503,7 +503,6 @@ SCORES = "isinstance(state.prediction, Softmax)"
         ("False", None),
         (f"{SCORES} and state.sample > 50", "needs or stores the value"),
         (f"{SCORES} and node.reward > 50", "with some rewards, scores change"),
-        ("label == 2 and node.reward > 50", "tells labels apart"),
     ],
 )
 def test_what_is_only_tested_is_tested_for_any_sample(monkeypatch, condition: str, words) -> None:
@@ -516,6 +515,17 @@ def test_what_is_only_tested_is_tested_for_any_sample(monkeypatch, condition: st
     (result,) = answer(asked("agreement", READINGS, 3, 0, abstract=FIELDS, **options)).results
     cache.notice_edits()  # What was tested with so few events must not serve another test.
     assert bool(result) if words is None else words in result.reason
+
+
+@pytest.mark.slow
+def test_no_labels_are_renamed_for_any_sample(monkeypatch) -> None:
+    """Only if all predict B, and only with some rewards, a node decides another label."""
+    wrong = f"    label -= label == 1 and node.reward > 50\n{DECIDES}"
+    edit(monkeypatch, published, "_decide", DECIDES, wrong)
+    options = {"network": "rounds", "engine": "full", "fault": NONE}
+    question = asked("decided-validity", READINGS, 3, 1, abstract=FIELDS, **options)
+    assert answer(replace(question, labels=1))
+    assert not answer(question)
 
 
 @pytest.mark.slow

@@ -10,7 +10,7 @@ from contextlib import suppress
 from dataclasses import replace
 
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by
-from poqi_checker.instance import Instance
+from poqi_checker.instance import Instance, is_renaming
 from poqi_checker.poqi_protocol.abstraction.advice import with_advice
 from poqi_checker.poqi_protocol.abstraction.any_sample import AnySampleSearch, AnySampleSteps
 from poqi_checker.poqi_protocol.abstraction.scan import UnsupportedError
@@ -122,11 +122,13 @@ def _in_many_samples(entry: Property) -> Property:
 def _kind_of(case: Instance) -> Hashable:
     """Return what cases that are searched together have in common.
 
-    Properties such as unanimity ask which labels are predicted, but not by whom.
+    Properties such as unanimity ask which labels are predicted, but not by whom.  Renamed cases
+    have few states in common with the others, and would only add to the memory of their search.
     """
     if len(case.predicted) > 1:
         return case
-    return replace(case, predicted=()), case.byzantine, frozenset(case.predicted[0])
+    labels = frozenset(case.predicted[0]), is_renaming(case.predicted)
+    return replace(case, predicted=()), case.byzantine, labels
 
 
 class _Judge:

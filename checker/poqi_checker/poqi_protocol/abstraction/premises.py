@@ -1,9 +1,9 @@
 """Run the tests of premises on opaque numbers, for the induction of :mod:`.any_sample`.
 
-No search gives a node scores, renamed labels or the lies that its list omits, and the usual tests
-of these reach only early samples.  Here the same tests call a ``step`` that cannot learn the
-sample.  A rule that would heed such an event only from some view, sample or reward on is refused,
-or differs in a branch.
+No search gives a node scores, or the lies that its list omits, and the usual tests of these reach
+only early samples.  Here the same tests call a ``step`` that cannot learn the sample.  A rule that
+would heed such an event only from some view, sample or reward on is refused, or differs in a
+branch.
 """
 
 from collections import defaultdict
@@ -19,7 +19,6 @@ from poqi_checker.poqi_protocol.abstraction.scan import UnsupportedError
 from poqi_checker.poqi_protocol.abstraction.steps import Result, Written, apply_writes
 from poqi_checker.poqi_protocol.assumptions.omitted_lies import find_omitted_lie
 from poqi_checker.poqi_protocol.assumptions.scores import find_use_of_scores
-from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
 from poqi_checker.poqi_protocol.assumptions.tested_step import ConfigWithStep
 from poqi_core.config import Config
 from poqi_core.messages.events import Event
@@ -94,14 +93,3 @@ def find_later_use_of_scores(bounds: Instance) -> str | None:
 def find_later_omitted_lie(bounds: Instance) -> str | None:
     """Say which lie matters in some sample though no search sends it; None if none is found."""
     return _in_any_sample(find_omitted_lie, bounds)
-
-
-def find_later_use_of_labels(bounds: Instance) -> str | None:
-    """Say that labels can be renamed only in some samples; None if the test finds no such."""
-
-    def test(opaque: Instance) -> str | None:
-        if compares_labels(bounds.config) and not compares_labels(opaque.config):
-            return "a node tells labels apart, but the cases leave out renamed predictions"
-        return None
-
-    return _in_any_sample(test, bounds)

@@ -9,6 +9,8 @@ from enum import Enum
 _ALL = "all"
 _LIARS = "all, beside liars"
 _VIEWS = "by views"
+_OUTSIDE = "all whose scope does not name the list of lies"
+_BUT_EDITS = "but not the plain and the reduced search of edited rules"
 
 
 class Given(Enum):
@@ -32,8 +34,15 @@ class Given(Enum):
         "the rules read no field of which liars leave out a value",
         _LIARS,
         "Watched in every step of the search. The search by views also reads the edited source.",
-        "Liars try every value of a `bool`, a `Literal`, an `Enum` or a label. Any other field "
-        "gives `undetermined`.",
+        "Liars try every value of a `bool`, a `Literal`, an `Enum` or a `Label`. Any other field "
+        "gives `undetermined`, and so does an added field of an event, or one that `==` ignores.",
+    )
+    NON_LABELS = (
+        "nodes refuse an abstention or None in place of a label",
+        "all of the published protocol, beside liars",
+        "Each such lie is put to the validation. If that is edited so that it can see a node's "
+        "state, liars send them all, and the search by views tests them on random steps.",
+        "Liars send these lies too, and the search by views steps aside.",
     )
     QUOTES = (
         "quoted rewards are ignored",
@@ -76,20 +85,20 @@ class Given(Enum):
     )
     SCORES = (
         "scores change nothing",
-        "all, and the proofs",
+        f"{_OUTSIDE}, and the proofs",
         "Tested: a copy of a node gets score vectors in place of labels.",
         "`undetermined`",
     )
     OTHER_LIES = (
         "lies beyond the bounds change nothing",
-        _LIARS,
+        f"{_OUTSIDE}, beside liars",
         "Tested: a copy of a node also gets lies about other views and samples, and with other "
         "authors, evidence, locks and signers.",
         "`undetermined`",
     )
     SENDERS = (
         "forged senders are ignored",
-        "all of the published protocol, beside liars",
+        "all of the shipped published protocol, beside liars",
         "Tested on random events of one node.",
         "Liars also send such messages.",
     )
@@ -101,19 +110,19 @@ class Given(Enum):
     )
     LABELS = (
         "labels can be renamed",
-        "all without `--predictions`",
+        f"all without `--predictions`, {_BUT_EDITS}",
         "Tested: a copy of a node gets the same random events with other labels.",
         "Every prediction is checked.",
     )
     IGNORED = (
         "ignored messages stay ignored",
-        "all but the plain search of edited rules",
+        f"all, {_BUT_EDITS}",
         "Tested on random events of one node.",
         "Every event is tried in every state.",
     )
     VOTES = (
         "liars' votes can wait",
-        "reduced and ordered",
+        "ordered; reduced, but not of edited rules",
         "Tested: a copy of a node gets the votes only when they can complete a quorum.",
         "Liars' votes are tried in every state.",
     )
@@ -127,6 +136,18 @@ class Given(Enum):
         "views are independent",
         _VIEWS,
         "Checked along every transition in each kind of view, and tested in other views.",
+        "All nodes are searched together.",
+    )
+    AWAITED = (
+        "a node ignores a sample for which it does not wait",
+        _VIEWS,
+        "Checked in each state of a node's automaton, in each kind of view.",
+        "All nodes are searched together.",
+    )
+    REWARDS = (
+        "rewards steer no node within a view",
+        _VIEWS,
+        "Read from the source of edited rules.",
         "All nodes are searched together.",
     )
     NODES = (
@@ -146,6 +167,12 @@ class Given(Enum):
         "all that compute each outcome of evidence, and `certify`",
         "Tested on 200 random sets of predictions.",
         "Every order is tried.",
+    )
+    ABSTRACT = (
+        "no rule tells an abstract state from a real one in a way that the scan does not know",
+        "with `--abstract`",
+        "Each function that runs is scanned for `is` and `type()`.",
+        "`undetermined`",
     )
     OPAQUE = (
         "no rule tells an opaque number from a real one in a way that the scan does not know",

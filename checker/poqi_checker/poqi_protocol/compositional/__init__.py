@@ -14,6 +14,7 @@ other:
 - :mod:`.any_order` settles one sample by single views, if the order of primaries cannot matter.
 - :mod:`.premises` checks the automata against the protocol's code, which may have been edited.
 - :mod:`.independence` tests on random events that views do not influence each other.
+- :mod:`.reward_flow` reads in the source that rewards steer no node within a view.
 - :mod:`.conditions` says whether the engine can answer a question.
 - :mod:`.bounds` gives lower bounds on the length of a counterexample.
 - :mod:`.liveness` finds nodes that never leave a view.

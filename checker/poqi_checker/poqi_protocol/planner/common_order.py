@@ -83,24 +83,27 @@ def by_verdict_in_rounds(
 
 def by_ordered_search(answer: PartialAnswer, question: Question) -> str | None:
     """Search the ordered runs of all cases; return an obstacle, if any."""
+    usual_cases = question.instances_count
     with answer.working_on("testing the rules"):
         question = with_true_symmetry(question)
     if question.instances_count > MOST_INSTANCES:
         answer.give_up(question.properties, Resource.CASES, cases=question.instances_count)
         return f"there are more than {MOST_INSTANCES:,} cases"
-    budget = _build_budget(answer.limits_left())
+    # Renamed cases get work of their own, so that they turn no verdict into undetermined.
+    work = USUAL_WORK * question.instances_count // usual_cases
+    budget = _build_budget(answer.limits_left(), work)
     folder = cast("CaseFolder | None", answer.limits.case_folder)
     answer.take_sweep(_Sweep(question, budget, answer.teller, folder).answer())
     answer.close(question.properties)
     return None
 
 
-def _build_budget(limits: Limits) -> Budget:
-    """Return the budget of the search; without a stated limit, it has :data:`USUAL_WORK`."""
+def _build_budget(limits: Limits, work: int) -> Budget:
+    """Return the budget of the search; without a stated limit, it has so much ``work``."""
     kibibytes = limits.mebibytes and limits.mebibytes * 1024
     budget = Budget(limits.seconds, limits.states, kibibytes, memory=occupied_kibibytes)
     if limits.seconds is None and limits.states is None:
-        budget.is_turn_over = lambda: budget.work.done > USUAL_WORK
+        budget.is_turn_over = lambda: budget.work.done > work
     return budget
 
 

@@ -1,0 +1,139 @@
+"""If edited rules accept an abstention or ``None`` in place of a label, liars send it."""
+
+import json
+from pathlib import Path
+
+import pytest
+
+import poqi
+from poqi_checker.instance import QuestionError
+from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
+from poqi_checker.poqi_protocol.assumptions.non_labels import list_sent_non_labels
+from poqi_checker.poqi_protocol.results.cache import notice_edits
+from poqi_checker.safeguards import Safeguards
+from poqi_checker.verdict import Verdict
+from poqi_core import Config
+from poqi_core.messages import message_limits
+from poqi_core.node import message_validity
+from poqi_core.protocols import published
+from tests.changed_cores import run_with
+from tests.checker.helpers.edited_functions import edit
+from tests.checker.helpers.partial_answers import asked
+from tests.checker.helpers.read_field_trials import IN_VIEWS, decide_if, search
+from tests.checker.helpers.safeguards import obstacle_to_views
+from tests.checker.helpers.unsafe_edits import harmless
+from tests.test_edited_rules import copy_with, edit_file
+
+pytestmark = pytest.mark.slow  # Searches edited rules.
+
+CONFIG = Config(4, 1, samples=1)
+REFUSED = "these rules accept an abstention or None in place of a label"
+
+
+def accept(monkeypatch, condition: str) -> None:
+    """Let the validation pass a commit under ``condition``, which may ask the node's ``state``."""
+    test = f"    if isinstance(message, Commit) and {condition}:\n"
+    if "state" in condition:
+        old = "    return None if _is_within"
+        new = f"{test}        return None\n{old}"
+        edit(monkeypatch, message_validity, "reason_to_ignore", old, new)
+    else:
+        old = "    if isinstance(message, LabelMessage)"
+        new = f"{test}        return True\n{old}"
+        edit(monkeypatch, message_validity, "_is_within_limits", old, new)
+
+
+def list_lies() -> list:
+    return [*byzantine_messages(*asked(case="?AAB", views=1).instances())]
+
+
+def test_the_shipped_validation_refuses_them(monkeypatch) -> None:
+    assert list_sent_non_labels(CONFIG, Safeguards(tries_everything=True)) == []
+    shipped = list_lies()
+    harmless(monkeypatch)
+    assert list_lies() == shipped
+
+
+@pytest.mark.parametrize("name", IN_VIEWS)
+@pytest.mark.parametrize(
+    "condition",
+    ["message.final is None", "message.final == -1", "state.log.heard and message.final is None"],
+)
+def test_each_search_of_all_nodes_sends_what_is_accepted(name, condition, monkeypatch) -> None:
+    accept(monkeypatch, condition)
+    decide_if(monkeypatch, "message.final in (None, -1)")
+    old = "    reason = _reason_to_ignore"
+    early = "    if node.label is None:\n        return Reason.EARLY\n"
+    edit(monkeypatch, published, "on_message", old, early + old)
+    assert search(name).verdict is Verdict.VIOLATED
+    assert obstacle_to_views(CONFIG) == REFUSED
+
+
+def test_a_lie_may_need_two_of_them(monkeypatch) -> None:
+    accept(monkeypatch, "message.final is None and message.label == -1")
+    sent = [lie.received.message for lie in list_lies()]
+    assert {(one.label, one.final) for one in sent if getattr(one, "final", 0) is None} == {
+        (-1, None)
+    }
+
+
+def test_a_validation_that_raises_does_not_accept(monkeypatch) -> None:
+    edit(monkeypatch, message_limits, "is_well_formed", "type(label) is not int or ", "")
+    assert list_sent_non_labels(CONFIG, Safeguards.of(CONFIG)) == []
+
+
+def test_another_edit_of_the_validation_keeps_the_search_by_views(monkeypatch) -> None:
+    accept(monkeypatch, "state.view < 0")
+    notice_edits()
+    assert obstacle_to_views(CONFIG) is None
+
+
+def test_the_scope_names_only_what_is_sent(monkeypatch) -> None:
+    edit(monkeypatch, message_limits, "is_well_formed", "not 0 <=", "not ABSTAINS <=")
+    result = poqi.check(3, 1, "agreement", network="rounds", predictions="?AA", views=1)
+    assert "liars send labels A to B, abstentions, view 0 and" in result.scope
+
+
+def test_a_rule_that_cannot_handle_them_is_the_users_error(monkeypatch) -> None:
+    accept(monkeypatch, "message.final is None")  # The tallies cannot be sorted then.
+    with pytest.raises((QuestionError, ValueError), match=r"final=None.*wherever your validation"):
+        poqi.check(4, 1, "agreement", network="rounds", predictions="AAA?", views=1, workers=1)
+
+
+NIL = """\
+    if message.final is None:
+        if is_in_mask(log.nils, message.node):
+            return Reason.DUPLICATE
+        node.applies(Clause.COMMIT_LOG)
+        node.log = log._replace(nils=log.nils | 1 << message.node)
+        return _reject_if_outvoted(node)
+"""
+
+
+def test_a_run_with_nil_votes_is_found_told_and_drawn(tmp_path: Path) -> None:
+    """A node that objects also commits None, and by a slip both count against the primary."""
+    is_nil = "return isinstance(message, Commit) and message.final is None or all("
+    copy_with(tmp_path, "node/message_validity.py", ("def _is_within", "return all(", is_nil))
+    declared = "class Commit", "final: Prediction", "final: Prediction | None"
+    edit_file(tmp_path, "messages/message_types.py", declared)
+    nils = "class ViewLog", "\n\nclass Conflict(", "    nils: int = 0\n\n\nclass Conflict("
+    edit_file(tmp_path, "node/state.py", nils)
+    objects, label = "    node.log = node.log._replace(objected=True)\n", "    final_label = "
+    vote = "    node.send(Commit(node.id, node.label, None, view - 1, node.reward, sample))\n"
+    edit_file(
+        tmp_path,
+        "protocols/published.py",
+        ("def _vote_against", objects, objects + vote),
+        ("def _reject_if", "bit_count()", "bit_count() + node.log.nils.bit_count()"),
+        ("def on_commit", label, NIL + label),
+    )
+    for options in "--predictions AAA? --network rounds", "--predictions ?AAB --engine reduced":
+        question = f"-n 4 -f 1 --views 1 --property view-consistency {options} --workers 1"
+        ended = run_with(tmp_path, "poqi", "check", *question.split(), "--trace", "out.json")
+        assert ended.status == 1, ended.err
+        shown = run_with(tmp_path, "poqi", "show", "--json", "out.json")
+        assert json.loads(shown.out)
+    question = question.replace(options, "--predictions AAA? --network rounds")
+    ended = run_with(tmp_path, "poqi", "check", *question.split(), "--trace", "out.json")
+    assert "None" in ended.out
+    assert run_with(tmp_path, "poqi", "show", "--svg", "out.svg", "out.json").status == 0
