@@ -40,7 +40,9 @@ def test_the_repair_holds_beside_a_liar_with_one_label(repaired: Path) -> None:
     assert verdicts == [("holds", False, "plain search")] * 2
     assert "any possible value of heard and rewards" in found["scope"]
     assert "any possible value of heard and rewards" in found["limits"]["bounds"]
-    assert all("--abstract heard,rewards" in one["command"] for one in found["follow_ups"])
+    *wider, plain = (one["command"] for one in found["follow_ups"])
+    assert all("--abstract heard,rewards" in command for command in wider)
+    assert ("--abstract" in plain, plain.endswith("--engine full")) == (False, True)
 
 
 @pytest.mark.slow

@@ -20,7 +20,7 @@ from tests.test_architecture import FOLDERS, PACKAGES, ROOT, sources
 LISTED = tomllib.loads((ROOT / TESTS_FILE).read_text(encoding="utf-8"))
 ASKS_FOR_EDITS = re.compile(
     r"\b(edited_rules|is_edited|is_outcome_edited|is_proved_as_shipped|find_unlisted_edit"
-    r"|is_premise_tested)\b|\bSafeguards\.of\(|\.safeguards\b(?! import)"
+    r"|is_premise_tested|edits_published_rules)\b|\bSafeguards\.of\(|\.safeguards\b(?! import)"
 )
 DIGESTS = f"poqi_common/{DIGESTS_FILE}"
 RULES = "poqi_core/protocols/rules.py"

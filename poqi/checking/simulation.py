@@ -181,7 +181,7 @@ class SimulationReport(TableReport):
         entries = sorted(self.verdicts, key=lambda entry: find_place_in_paper(entry.name))
         return VerdictTable(
             describe_protocol(scope),
-            describe_faults(scope.question),
+            describe_faults(scope),
             [(describe_bounds(scope), [entry.as_row() for entry in entries])],
             [effort, *(f"note: {note}" for note in self.notes)],
             ["Finding nothing in random runs proves nothing."],

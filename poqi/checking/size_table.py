@@ -4,7 +4,7 @@ import json
 import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
-from poqi.checking.follow_ups import find_second_opinions, group_follow_ups, spell_follow_ups
+from poqi.checking.follow_ups import spell_checks_without_premises
 from poqi.checking.question_report import QuestionReport, spell_notes
 from poqi.checking.scope import Scope
 from poqi.checking.scope_text import describe_any_size, describe_bounds, describe_premises
@@ -12,7 +12,7 @@ from poqi.checking.sizes import Size, SizeResult, SizesRequest, check_sizes, jud
 from poqi.checking.spelling import spell_violation
 from poqi.checking.verdict_table import format_table
 from poqi_checker.budget import Resource
-from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
+from poqi_checker.poqi_protocol.results.verdicts import ONLY_TESTED, CheckMethod
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_common.errors import Exit
@@ -43,10 +43,11 @@ def print_sizes(
         for report in reports:
             print(f"\n{fitted(format_table(report.build_table(is_verbose=True)))}")
     else:
-        lines += _point_to_second_opinion(results)
         premises = describe_premises([report.scope for report in reports])
         lines.append(" ".join(QuestionReport.add_offers(premises)))
-    print(fitted("\n".join(["", *lines, *_point_to_first_violation(results)])))
+    lines += _point_to_first_violation(results)
+    lines += [] if is_verbose else _point_to_second_opinion(results)
+    print(fitted("\n".join(["", *lines])))
     return judge_sizes(results)
 
 
@@ -66,7 +67,13 @@ class _SizeTable:
     def format_row(self, result: SizeResult) -> str:
         if result.report is None:
             return self._align(result.size, ["not checked"] * len(self._names))
-        return self._align(result.size, [one.as_row().verdict for one in result.report.verdicts])
+        entries = result.report.verdicts
+        row = self._align(result.size, [one.as_row().verdict for one in entries])
+        marked = [one.name for one in entries if one.result.premises_only_tested]
+        if not marked:
+            return row
+        is_of_all = len(marked) == sum(one.verdict is Verdict.HOLDS for one in entries)
+        return f"{row}  ({ONLY_TESTED}{'' if is_of_all else f': {joined(marked)}'})"
 
     def _align(self, size: Iterable[object], words: Sequence[str]) -> str:
         cells = [str(part).rjust(width) for part, width in zip(size, self._widths, strict=True)]
@@ -145,8 +152,8 @@ def _list_remarks(result: SizeResult) -> Iterator[str]:
 def _point_to_second_opinion(results: Sequence[SizeResult]) -> list[str]:
     """Return the second opinion for the first size that has one, since that is the quickest."""
     for _, report, _ in results:
-        if report is not None and (checks := find_second_opinions(report.scope)):
-            return list(spell_follow_ups(group_follow_ups(checks)))
+        if report is not None and (lines := spell_checks_without_premises([report.scope])):
+            return lines
     return []
 
 

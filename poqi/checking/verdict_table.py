@@ -58,6 +58,7 @@ class VerdictTable(NamedTuple):
         pointer: a sentence that leads to a counterexample.
         status: the exit status, if it rests on the one group; else None.
         order: the lines on the network ``ordered``; empty for any other.
+        ending: the lines after the sum: how to check without the premises that are only tested.
     """
 
     protocol: str
@@ -68,6 +69,7 @@ class VerdictTable(NamedTuple):
     pointer: str = ""
     status: int | None = None
     order: Sequence[str] = ()
+    ending: Sequence[str] = ()
 
     @property
     def rows(self) -> list[Row]:
@@ -107,7 +109,7 @@ def format_table(table: VerdictTable) -> str:
     lines.append("")
     lines += [f"{joined(some)}: {reason}" for reason, some in explained.items()]
     lines += filter(None, [*table.notes, " ".join(table.premises)])
-    lines += _sum_up(table)
+    lines += [*_sum_up(table), *table.ending]
     return "\n".join(part for line in lines for part in wrapped(line, columns()))
 
 

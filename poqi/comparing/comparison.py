@@ -6,13 +6,14 @@ The unchanged rules may be those of an earlier release, whose answer lacks the n
 import textwrap
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass
-from itertools import chain, islice, zip_longest
+from itertools import chain, filterfalse, islice, zip_longest
 from typing import NamedTuple, NotRequired, TypeAlias, TypedDict
 
-from poqi.checking.follow_ups import JsonFollowUp, spell_follow_ups
+from poqi.checking.follow_ups import JsonFollowUp, is_without_premises, spell_follow_ups
 from poqi.checking.scope_table import scope_table
 from poqi.comparing.new_deadlock import DeadlockSearch
 from poqi_checker.poqi_protocol.planner.notes import ObstacleNote, select_main_notes
+from poqi_checker.poqi_protocol.results.verdicts import ONLY_TESTED
 from poqi_common.terminal import columns, fitted, table
 from poqi_common.words import counted, joined
 from poqi_core.properties import OF_THE_PAPER
@@ -153,8 +154,7 @@ class Comparison:
         lines += [f"note: {note}" for note in shown]
         if any(_is_checked_holds(result) for report in reports for result in report["results"]):
             lines += self.advice
-        for report in reports:
-            lines += spell_follow_ups(report.get("follow_ups", ()))
+        lines += spell_follow_ups(filterfalse(is_without_premises, self._follow_ups))
         if is_verbose:
             sides = {"unchanged": self.before, "yours": self.after}
             for side, report in sides.items():
@@ -163,6 +163,16 @@ class Comparison:
         elif "limits" in self.after:
             lines += ["", scope_table(self.after["limits"].items())]
         return "\n".join([self._table(is_verbose), fitted("\n".join(lines))])
+
+    @property
+    def ending(self) -> list[str]:
+        """The last lines: how to check your rules without the premises that are only tested."""
+        return [*spell_follow_ups(filter(is_without_premises, self._follow_ups))]
+
+    @property
+    def _follow_ups(self) -> list[JsonFollowUp]:
+        reports = filter(None, [self.after.get("four_properties"), self.after])
+        return [group for report in reports for group in report.get("follow_ups", ())]
 
     def _table(self, is_verbose: bool) -> str:
         """Return the verdicts in two columns; in a default check, with a heading for each part."""
@@ -241,6 +251,11 @@ def _rows(pairs: Sequence[tuple[str, JsonResult, JsonResult]]) -> list[list[str]
 
 
 def _summary(result: JsonResult) -> str:
+    mark = f" ({ONLY_TESTED})" if result.get("premises_only_tested") else ""
+    return _word_verdict(result) + mark
+
+
+def _word_verdict(result: JsonResult) -> str:
     """Return the verdict as ``poqi check`` words it; custom protocols have no such field."""
     if result.get("violated_with_two_samples"):  # Without the bounds, both verdicts fit one line.
         return f"{read_verdict(result)}; 2 samples: violated"

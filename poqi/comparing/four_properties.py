@@ -7,7 +7,12 @@ from typing import TypeAlias
 
 import poqi_traces
 from poqi.checking.cross_check_notes import describe_cross_checks
-from poqi.checking.follow_ups import find_follow_ups, group_follow_ups, spell_follow_ups
+from poqi.checking.follow_ups import (
+    find_follow_ups,
+    group_follow_ups,
+    spell_checks_without_premises,
+    spell_follow_ups,
+)
 from poqi.checking.paper_question import SAMPLES, question_of_the_paper
 from poqi.checking.report import TableReport
 from poqi.checking.requests import PaperComparisonRequest, QuestionRequest
@@ -123,7 +128,8 @@ class PaperComparison:
             shown = notes if is_verbose else select_main_notes(notes, list_obstacles(scope.answer))
             lines += [f"note ({heading}): {note}" for note in shown]
         lines += ["", self._tabulate_scope() if is_verbose else self._describe_premises()]
-        return fitted("\n".join([*lines, "", *self._suggest_next()]))
+        ending = spell_checks_without_premises([self.published])
+        return fitted("\n".join([*lines, "", *self._suggest_next(), *ending]))
 
     def _tabulate_verdicts(self) -> list[str]:
         question = self.published.question
@@ -136,13 +142,14 @@ class PaperComparison:
         pairs = zip(_list_verdicts(self.published), _list_verdicts(self.repaired), strict=True)
         for published, repaired in pairs:
             name = published.name
-            rows.append([_spell_out(name), published.summary, repaired.summary, _MEANINGS[name]])
+            summary = published.result.with_mark(published.summary)
+            rows.append([_spell_out(name), summary, repaired.summary, _MEANINGS[name]])
         lines = table(rows).splitlines()
         if max(map(len, lines)) > WIDTH:  # Longer verdicts leave no room for the meanings.
             lines = table([row[:-1] for row in rows]).splitlines()
         if self.published.question.properties[-1].name not in OF_THE_PAPER:
             lines[-1:-1] = ["", "Stronger than validity, and not in the paper:"]
-        return [title, describe_faults(question), "", *lines]
+        return [title, describe_faults(self.published), "", *lines]
 
     def _explain_verdicts(self) -> Iterator[str]:
         for heading, scope in self._columns.items():

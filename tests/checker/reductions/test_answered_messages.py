@@ -23,6 +23,7 @@ from poqi_checker.poqi_protocol.compositional.premises import meets_premises
 from poqi_checker.poqi_protocol.monolithic import premises
 from poqi_checker.poqi_protocol.monolithic.premises import ignored_events_have_no_effect
 from poqi_checker.poqi_protocol.results.cache import notice_edits
+from poqi_checker.poqi_protocol.results.tested_premises import with_tested_premises
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Status
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
@@ -138,10 +139,11 @@ def test_only_a_method_that_skips_ignored_messages_names_that_premise(monkeypatc
     for premise in "ignored_events_have_no_effect", "ignores_impostors":
         monkeypatch.setattr(trust, premise, lambda _: True)
     question = small("agreement", network="rounds")
-    for method in CheckMethod.STATE_SETS, CheckMethod.FULL, CheckMethod.REDUCED:
+    for method in CheckMethod.STATE_SETS, CheckMethod.REDUCED, CheckMethod.ORDERED:
         result = found(question, results=(holding("agreement", method=method),))
+        result = with_tested_premises(question, result)
         named = trust.describe_trust([Scope("paper", question, result)])
-        assert ("ignored messages stay ignored" in named) == (method is CheckMethod.REDUCED)
+        assert ("ignored messages stay ignored" in named) == (method is CheckMethod.ORDERED)
 
 
 @pytest.mark.slow

@@ -8,7 +8,7 @@ from random import Random
 import pytest
 
 from poqi.checking.scope import Scope
-from poqi.checking.scope_text import describe_scope
+from poqi.checking.trust import describe_alarms
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.assumptions import node_steps
@@ -163,9 +163,8 @@ def test_a_harmless_edit_keeps_its_search_by_views_with_more_views(monkeypatch) 
     question = asked(nodes=3, faults=1, case="?AA", views=5, engine="composed", network="rounds")
     found = answer(question, Limits(workers=1))
     assert found.results[0].summary == "holds for one sample and 5 views"
-    assert "scores change nothing; lies beyond the" in describe_scope(
-        Scope("paper", question, found)
-    )
+    alarms = describe_alarms(Scope("paper", question, found))
+    assert "scores change nothing; lies beyond the" in alarms
 
 
 @pytest.mark.slow  # Tests edited rules.

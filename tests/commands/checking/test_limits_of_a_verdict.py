@@ -46,7 +46,7 @@ def scope_of(question, *, holds=True) -> Scope:
 def test_the_bounds_name_every_label_that_a_crashing_node_can_predict(options) -> None:
     question = asked(network="rounds", fault=CRASH, **options)
     most = max(instance.labels for instance in question.instances())
-    assert f"predictions range over {most} labels" in describe_faults(question)
+    assert f"predictions range over {most} labels" in describe_faults(Scope("paper", question))
 
 
 @pytest.mark.parametrize("network", ["rounds", "asynchronous"])

@@ -16,7 +16,6 @@ from poqi_checker.verdict import Verdict
 from poqi_core.readings import HARDENED
 from tests.checker.helpers.check_command import report
 from tests.checker.helpers.partial_answers import asked, found, holding
-from tests.checker.helpers.safeguards import with_safeguards
 
 
 @pytest.fixture(autouse=True)
@@ -35,9 +34,7 @@ def commands_in(lines) -> list[str]:
 
 
 @pytest.mark.parametrize("is_verbose", [False, True])
-@pytest.mark.parametrize("is_edited", [False, True])
-def test_the_command_names_the_safety_that_holds(is_edited, is_verbose, monkeypatch) -> None:
-    with_safeguards(monkeypatch, tests_holds=is_edited)
+def test_the_command_names_the_safety_that_holds(is_verbose) -> None:
     names = "validity,agreement,integrity,unanimity,total-order,termination,participation"
     answer = made_up(
         asked(names, network="rounds", views=2),
@@ -48,9 +45,9 @@ def test_the_command_names_the_safety_that_holds(is_edited, is_verbose, monkeypa
         "poqi check -n 4 -f 1 --views 2 --network rounds --property agreement,unanimity "
         "--engine full"
     )
-    assert (command in commands_in(answer.advise(is_verbose))) == (is_edited or is_verbose)
+    assert (command in commands_in(answer.advise(is_verbose))) == is_verbose
     in_json = [one["command"] for one in answer.list_fields(None)["follow_ups"]]
-    assert (command in in_json) == is_edited
+    assert command not in in_json
 
 
 ROUNDS = asked(network="rounds")
@@ -70,22 +67,20 @@ ROUNDS = asked(network="rounds")
 )
 def test_no_second_opinion_where_that_search_gives_none(change) -> None:
     scope = made_up(replace(ROUNDS, **change)).scope
-    assert follow_ups.find_second_opinions(scope, is_verbose=True) == []
+    assert follow_ups.find_second_opinions(scope) == []
 
 
 def test_the_plain_search_gives_no_second_opinion_on_its_own_verdict() -> None:
     for method, count in (CheckMethod.COMPOSED, 1), (CheckMethod.STATE_SETS, 0):
         scope = made_up(ROUNDS, holding("agreement", method=method)).scope
-        assert len(follow_ups.find_second_opinions(scope, is_verbose=True)) == count
+        assert len(follow_ups.find_second_opinions(scope)) == count
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("nodes", ["3", "3-4"])
-def test_the_printed_command_answers(nodes, monkeypatch, capsys) -> None:
-    with_safeguards(monkeypatch, tests_holds=True)
-    options = "-f 1 --samples 1 --views 1 --network rounds --property agreement --workers 1"
-    main(["check", "-n", nodes, *options.split()])
-    (command,) = commands_in(capsys.readouterr().out.splitlines())
+def test_the_printed_command_answers(capsys) -> None:
+    options = "-n 3 -f 1 --samples 1 --views 1 --network rounds --property agreement --workers 1"
+    main(["check", "--verbose", *options.split()])
+    *_, command = commands_in(capsys.readouterr().out.splitlines())
     (result,) = report(command.removeprefix("poqi check"))["results"]
     assert (result["verdict"], result["engine"]) == ("holds", "full")
 
