@@ -1,8 +1,8 @@
 """Try a written edit: compare the checker's methods with the search of :mod:`.round_sets`.
 
 An edit is tried in a small case and in one with four nodes, each the first of its list in which the
-unedited rules reach the edited line.  This command tries the edits whose names have one of the
-words, or all, and counts the outcomes::
+unedited rules reach the edited line.  An edit that orders labels also gets all predictions.
+This command tries the edits whose names have one of the words, or all, and counts the outcomes::
 
     python -m tests.checker.helpers.edit_trials [--repair] [WORD ...]
 """
@@ -20,6 +20,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import cache
+from itertools import product
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from traceback import extract_tb, walk_tb
@@ -229,6 +230,30 @@ def try_case(question: Question, *, with_all_methods: bool = True) -> Trial:
     return Trial(name, DIFFERING if differences else SAME, "; ".join(differences))
 
 
+def try_every_prediction(question: Question) -> Trial:
+    """Ask the methods about all cases with the liars of ``question``; the judge renames nothing."""
+    (first,) = question.instances()
+    choices = ([None] if label is None else range(2) for label in first.predicted[0])
+    cases = product(product(*choices), repeat=question.samples)
+    every = replace(question, predictions=None, byzantine=first.byzantine)
+    try:
+        with cpu_limit(SECONDS * question.samples):
+            violated = {
+                entry: None
+                for case in map(question.instance, cases)
+                for entry in list_violated(case, reach_by_round_sets(case, most=WORK))
+                if entry.premise(case.predicted_by_honest)
+            }
+            holding = "; ".join(list_holding(every, [*violated]))
+    except (TooLargeError, LateError):
+        return Trial("all cases", NOT_FINISHED)
+    except Exception as error:
+        if not _is_from_a_rule(error):
+            raise
+        return Trial("all cases", RAISED, repr(error))
+    return Trial("all cases", DIFFERING if holding else SAME, holding)
+
+
 @cache
 def _list_reached_lines(question: Question) -> set[int]:
     """Return the lines of the unedited ``published.py`` that run in the judge's search."""
@@ -258,6 +283,8 @@ def try_edit(edit: Edit, small=SMALL, large=LARGE) -> list[Trial]:
     first, second = choose(small) or small[0], choose(large)
     with applied(edit):
         trials = [try_case(first)]
+        if edit.kind == "by-order":
+            trials.append(try_every_prediction(first))
         return [*trials, try_case(second, with_all_methods=False)] if second else trials
 
 

@@ -8,16 +8,23 @@ from typing import get_args
 
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
+from poqi_common.core_edits import edited_rules
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import Commit, LabelMessage, ViewChange
+from poqi_core.messages.prediction import ABSTAINS
 
 
 def list_typed_lies(case: Instance, quotes: Sequence[Fraction] = ()) -> Iterator[Received]:
     """Yield each message within the bounds from each liar, whomever it names as its author.
 
     Without ``quotes``, the reward is 0, and the sender's own label in a commit is its final one.
+    If the validation is edited, an abstention and None stand in place of each label too.
     """
-    config, labels = case.config, range(case.labels)
+    is_validation_edited = any(
+        edit.startswith("node/message_validity.py:") for edit in edited_rules()
+    )
+    others = (ABSTAINS, None) if is_validation_edited else ()
+    config, labels = case.config, (*range(case.labels), *others)
     views = range(case.start_view, case.start_view + len(case.predicted) * case.views)
     values = {
         **dict.fromkeys(("node", "primary"), range(config.nodes)),
@@ -30,7 +37,12 @@ def list_typed_lies(case: Instance, quotes: Sequence[Fraction] = ()) -> Iterator
         values["view"] = [view + (kind is ViewChange) for view in views]
         for message in product(*(values[field.name] for field in fields(kind))):
             lie = kind(*message)
-            if quotes or kind is not Commit or lie.label == lie.final:
+            if (
+                quotes
+                or kind is not Commit
+                or lie.label == lie.final
+                or {lie.label, lie.final} & {*others}
+            ):
                 yield Received(liar, lie)
 
 

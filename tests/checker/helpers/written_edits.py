@@ -9,7 +9,7 @@ import ast
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from copy import deepcopy
-from inspect import unwrap
+from inspect import getsource, unwrap
 from itertools import product
 from textwrap import indent
 from typing import NamedTuple
@@ -17,6 +17,8 @@ from typing import NamedTuple
 import pytest
 
 from poqi_checker.poqi_protocol.results import cache
+from poqi_core.messages.message_types import LABELS_IN
+from poqi_core.node import message_validity
 from poqi_core.protocols import published
 from tests.checker.helpers.added_parts import FIELDS, MESSAGES
 from tests.checker.helpers.edited_functions import run_source
@@ -73,7 +75,7 @@ class Change(NamedTuple):
     Attributes:
         detail: what tells the change from others of its kind at the same statement.
         line: a line that the unedited rules run where the change matters; None for the statement's.
-        also: the new source of further functions, by their names.
+        also: the new source of further functions, by their names; also of the validation.
     """
 
     code: str
@@ -168,12 +170,60 @@ def send_one_more(site: Site) -> Iterator[Change]:
         yield Change(f"{site.text}\n{_send(site.message or COMMIT)}")
 
 
+_ORDERS = {ast.Eq: (ast.LtE, ast.GtE), ast.NotEq: (ast.Gt, ast.Lt)}
+
+
+def choose_by_order(site: Site) -> Iterator[Change]:
+    """Let a lower or a higher label pass for the same, or decide the first or the last tally."""
+    if site.text == "_decide(node, label)":
+        for detail, place in ("lowest", 0), ("highest", -1):
+            yield Change(f"_decide(node, node.log.commits[{place}].label)", detail)
+    for place, order in product(range(len(_list_label_tests(site.statement))), (0, 1)):
+        changed = deepcopy(site.statement)
+        test = _list_label_tests(changed)[place]
+        test.ops = [_ORDERS[type(test.ops[0])][order]()]
+        yield Change(ast.unparse(changed), f"{place}-{type(test.ops[0]).__name__}")
+
+
+def _list_label_tests(statement: ast.stmt) -> list[ast.Compare]:
+    head = statement.test if isinstance(statement, ast.If) else statement
+    parts = () if hasattr(head, "body") or isinstance(head, ast.Match) else ast.walk(head)
+    tests = (one for one in parts if isinstance(one, ast.Compare) and type(one.ops[0]) in _ORDERS)
+    return [one for one in tests if "label" in ast.unparse(one.left)]
+
+
+def accept_what_was_refused(site: Site) -> Iterator[Change]:
+    """Let the validation pass an abstention, None or a false author; a rule may then obey it."""
+    if site.handled is None:
+        return
+    form = getattr(published, site.handled)
+    validation = getsource(message_validity.reason_to_ignore)
+
+    def accept(condition: str) -> tuple[tuple[str, str], ...]:
+        old = "    if not isinstance(message, PASSED_ON)"
+        new = f"    if type(message).__name__ == {site.handled!r} and {condition}:\n"
+        new += "        return Reason.FINISHED if finished(config, state) else None\n"
+        return (("reason_to_ignore", validation.replace(old, new + old)),)
+
+    yield Change(site.text, "any-author", also=accept("_is_within_limits(config, message)"))
+    for name, value in product(LABELS_IN[form], (-1, None)):
+        is_odd = f"message.{name} == {value}"
+        rest = (f" and is_well_formed(message.{one})" for one in LABELS_IN[form] if one != name)
+        also = accept(f"{is_odd} and author(message) == sender{''.join(rest)}")
+        obeys = f"if {is_odd}:\n    {_DECIDES_A_STRANGE_LABEL}\n{site.text}"
+        yield Change(obeys, f"obeys-{name}-{value}", also=also)
+        if value is not None:  # The shipped rules cannot sort None among labels.
+            yield Change(site.text, f"counts-{name}-{value}", also=also)
+
+
 KINDS: dict[str, Callable[[Site], Iterator[Change]]] = {
     "no-guard": drop_a_guard,
     "no-write": drop_a_write,
     "answers": answer_what_was_ignored,
     "resets": reset_a_field,
     "sends-more": send_one_more,
+    "by-order": choose_by_order,
+    "accepts": accept_what_was_refused,
 }
 
 _CONDITIONS = {
@@ -268,12 +318,12 @@ def write_edits(source: str, message: str | None = None, kinds=KINDS) -> Iterato
 @contextmanager
 def applied(edit: Edit) -> Iterator[None]:
     """Let the rules of this process have ``edit`` within the block."""
-    names = dict(vars(published))
     try:
         with pytest.MonkeyPatch.context() as patch:
             for function, source in (edit.function, edit.source), *edit.also:
-                run_source(source, names)
-                old, new = unwrap(getattr(published, function)), unwrap(names[function])
+                module = published if hasattr(published, function) else message_validity
+                run_source(source, names := dict(vars(module)))
+                old, new = unwrap(getattr(module, function)), unwrap(names[function])
                 patch.setattr(old, "__code__", new.__code__)
             # No result is kept on disk then, whose key would take longer than a small search.
             patch.setattr(cache, "running_code", lambda: None)

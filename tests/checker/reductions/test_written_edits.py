@@ -13,9 +13,10 @@ from tempfile import TemporaryDirectory
 
 import pytest
 
+from poqi_checker.poqi_protocol.adversary import byzantine
 from poqi_checker.poqi_protocol.monolithic import state_sets_engine
 from poqi_checker.poqi_protocol.plain_search.node_events import NodeEvents
-from poqi_checker.poqi_protocol.planner import read_fields
+from poqi_checker.poqi_protocol.planner import read_fields, searches
 from poqi_core.properties import property_named
 from poqi_core.protocols import published
 from tests.checker.helpers import edit_trials, list_trials
@@ -58,7 +59,7 @@ def read_rules(copy_core: Callable[[Path], None]) -> str:
         return Path(folder, "poqi_core", "protocols", "published.py").read_text(encoding="utf-8")
 
 
-@pytest.mark.parametrize("name", draw_names(list(EDITS.values()), 5))
+@pytest.mark.parametrize("name", draw_names(list(EDITS.values()), len(KINDS)))
 def test_an_edit_of_the_published_rules(name: str) -> None:
     trials = try_edit(EDITS[name])
     assert worst_outcome(trials) != DIFFERING, trials
@@ -99,6 +100,22 @@ def test_a_search_that_drops_answered_lies_is_noticed(monkeypatch) -> None:
 
     monkeypatch.setattr(NodeEvents, "lies", list_changing)
     (trial,) = try_edit(edit, SMALL[1:2], ())
+    assert (trial.outcome, "the plain search lacks" in trial.why) == (DIFFERING, True)
+
+
+def test_a_search_that_renames_labels_is_noticed(monkeypatch) -> None:
+    edit = EDITS["_count_commit:by-order:1:lowest"]
+    assert worst_outcome(try_edit(edit, SMALL[:1], ())) == SAME
+    monkeypatch.setattr(searches, "with_true_symmetry", lambda question: question)
+    _, trial = try_edit(edit, SMALL[:1], ())
+    assert "unanimity holds by the plain search" in trial.why
+
+
+def test_a_search_without_accepted_abstentions_is_noticed(monkeypatch) -> None:
+    edit = EDITS["on_commit:accepts:1:obeys-final--1"]
+    assert worst_outcome(try_edit(edit, SMALL[:1], ())) == SAME
+    monkeypatch.setattr(byzantine, "list_lies_without_labels", lambda *_: [])
+    (trial,) = try_edit(edit, SMALL[:1], ())
     assert (trial.outcome, "the plain search lacks" in trial.why) == (DIFFERING, True)
 
 
