@@ -292,6 +292,11 @@ a check's shortcuts, and what it has watched, in the same words.
 A *watched* statement is checked in every step that the search takes. A *tested* one is tried
 on [random events](reductions.md#only-tested), which can miss a rare state.
 
+For edits of the published protocol, the plain and the reduced search take no shortcut whose premise
+is only tested. Any other `holds` of such rules says `premises only tested`. The scope names
+[the list of lies](reductions.md#the-limits-of-every-search), so the tests of scores, forged senders
+and further lies are only alarms for what lies beyond it. Every method needs a pure `step`.
+
 | taken as given | by which searches | how that is checked | if it is false |
 | --- | --- | --- | --- |"""
 
