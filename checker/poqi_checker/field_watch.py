@@ -136,8 +136,8 @@ class _Slot(WatchingMember):
         watch = _watch.get()
         if watch and record is not None and (field := watch.fields.get(self._key)):
             frame = sys._getframe(1)
-            if (rule := _find_rule(frame)) and value not in field.readable:
-                if not (_is_only_checked(frame, field.checks) or _is_only_printed(rule)):
+            if _find_rule(frame) and value not in field.readable:
+                if not (_is_only_checked(frame, field.checks) or is_only_printed(frame)):
                     watch.refuse(field, frame)
         return value
 
@@ -205,8 +205,10 @@ def _is_only_checked(frame: FrameType, checks: Collection[object]) -> bool:
     return getattr(callee, "__code__", callee) in [getattr(one, "__code__", one) for one in checks]
 
 
-def _is_only_printed(rule: FrameType) -> bool:
-    """Return whether the expression that ``rule`` computes goes straight to a print or a log."""
+def is_only_printed(frame: FrameType) -> bool:
+    """Return whether ``frame`` works for a text that a rule passes straight to a print or a log."""
+    if (rule := _find_rule(frame)) is None:
+        return False
     running, calls = _locate(rule)
     names = ChainMap(rule.f_locals, rule.f_globals)
     return any({*running} <= {*list_printed(call, names)} for call in calls)

@@ -518,6 +518,16 @@ def test_what_is_only_tested_is_tested_for_any_sample(monkeypatch, condition: st
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize(("use", "holds"), [("print({})", True), ("text = {}", False)])
+def test_an_opaque_number_may_be_printed_but_its_text_not_stored(use, holds, monkeypatch, capsys):
+    line = use.format("f'{node.state.view:>3} {node.reward!r} ' + str(node.state.sample)")
+    edit(monkeypatch, published, "_decide", DECIDES, f"    {line}\n{DECIDES}")
+    options = {"network": "rounds", "engine": "full", "fault": NONE, "labels": 1}
+    assert bool(answer(asked("agreement", READINGS, 3, 1, abstract=FIELDS, **options))) == holds
+    assert ("<any view> <any reward> <any sample>" in capsys.readouterr().out) == holds
+
+
+@pytest.mark.slow
 def test_no_labels_are_renamed_for_any_sample(monkeypatch) -> None:
     """Only if all predict B, and only with some rewards, a node decides another label."""
     wrong = f"    label -= label == 1 and node.reward > 50\n{DECIDES}"

@@ -12,6 +12,7 @@ from fractions import Fraction
 from typing import NoReturn, TypeAlias, TypeVar, cast
 
 from poqi_checker.budget import check_budget
+from poqi_checker.field_watch import is_only_printed
 from poqi_checker.poqi_protocol.abstraction.scan import UnsupportedError, refuse_other_uses
 from poqi_checker.poqi_protocol.results.verdicts import Status
 
@@ -64,6 +65,11 @@ def list_branches(run: Callable[[Ask], _Result]) -> list[_Result]:
     return results
 
 
+def _as_text(number: "Unknown | Position", *_: object) -> str:
+    """Return a placeholder for a print or a log; any other text could tell a rule the value."""
+    return f"<any {number.kind}>" if is_only_printed(sys._getframe(1)) else refuse(number.kind)
+
+
 class Unknown:
     """Any number, such as a reward.  It has no hash, so it cannot get into a state or a message."""
 
@@ -91,6 +97,7 @@ class Unknown:
     __add__ = __radd__ = __sub__ = __rsub__ = __mul__ = __rmul__ = __neg__ = __abs__ = _compute
     __truediv__ = __floordiv__ = __mod__ = _divide
     __ne__ = __lt__ = __le__ = __gt__ = __ge__ = __bool__ = _guess
+    __repr__ = __str__ = __format__ = _as_text
     numerator = property(_compute)
 
     def _find_class(self) -> type:
@@ -158,6 +165,7 @@ class Position:
     __eq__, __ne__ = _comparison(operator.eq), _comparison(operator.ne)
     __lt__, __le__ = _comparison(operator.lt), _comparison(operator.le)
     __gt__, __ge__ = _comparison(operator.gt), _comparison(operator.ge)
+    __repr__ = __str__ = __format__ = _as_text
     __class__ = property(lambda self: refuse(self.kind))
 
 
