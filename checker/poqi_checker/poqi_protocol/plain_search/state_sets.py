@@ -428,9 +428,10 @@ class StateSetSearch:
         """Return ``end`` with the ``inbox`` due, and the sample that it waits for."""
         here, record = self._locals.values[end]
         if not here.crashed and self._rules.is_within_limits(here.state):
-            if here.due or here.uncertain:  # A message that has waited meets an equal one.
-                arriving = inbox.certain | inbox.uncertain
-                self._rules.doubled.update(arriving & (here.due | here.uncertain))
+            # A message that has waited can meet an equal one.  An uncertain message cannot, since
+            # its sender has crashed.
+            if here.due:
+                self._rules.doubled.update(here.due & (inbox.certain | inbox.uncertain))
             due = self._due_without_mail(here) | inbox.certain
             here = NodeInRound(here.state, due, (here.uncertain | inbox.uncertain) - due)
         return self._locals.number((self.nodes.events.without_stale(here), record))
