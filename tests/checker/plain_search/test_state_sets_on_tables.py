@@ -5,7 +5,7 @@ import pytest
 from poqi_checker.budget import Budget
 from poqi_core.runs.faults_and_networks import CRASH
 from tests.checker.helpers.edit_trials import reach_plainly
-from tests.checker.plain_search.table_rules import build_search, follow, list_decisions
+from tests.checker.plain_search.table_rules import build_search, follow, list_decisions, name_of
 from tests.checker.reductions.test_state_sets import assert_as_plain, list_stuck
 
 WAITS = "0 sample -> 1"
@@ -70,6 +70,14 @@ def test_only_an_honest_node_beyond_the_bounds_cuts_a_run(tables, is_cut, monkey
 def test_nothing_is_due_beyond_the_bounds(monkeypatch) -> None:
     """The node leaves them before its sample, which it would otherwise await."""
     assert len(assert_as_plain(follow(monkeypatch, "AA?", "0 x -> 10 decide 7", WAITS))) == 2
+
+
+@pytest.mark.parametrize(("rule", "doubled"), [("0 a -> early", ["a"]), ("0 a -> 1", [])])
+def test_a_message_is_doubled_if_an_equal_one_still_waits(rule, doubled, monkeypatch) -> None:
+    search = build_search(follow(monkeypatch, "AA?", f"{WAITS} send a; 1 long -> 2 send a", rule))
+    list(search.explore(Budget()))
+    rules = search.nodes.events.rules
+    assert [name_of(rules.events.values[event]) for event in rules.doubled] == doubled
 
 
 def test_records_come_once_and_once_more_if_a_run_is_later_stuck_with_them(monkeypatch) -> None:
