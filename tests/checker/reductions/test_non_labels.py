@@ -1,21 +1,32 @@
 """If edited rules accept an abstention or ``None`` in place of a label, liars send it."""
 
 import json
+from fractions import Fraction
 from pathlib import Path
+from random import Random
 
 import pytest
 
 import poqi
 from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
+from poqi_checker.poqi_protocol.adversary.inputs import Inputs
+from poqi_checker.poqi_protocol.adversary.views import ViewAdversary
 from poqi_checker.poqi_protocol.assumptions.non_labels import list_sent_non_labels
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.safeguards import Safeguards
 from poqi_checker.verdict import Verdict
 from poqi_core import Config
+from poqi_core.history import Record
 from poqi_core.messages import message_limits
+from poqi_core.messages.events import Sample
+from poqi_core.messages.message_types import Commit, ViewChange
 from poqi_core.node import message_validity
+from poqi_core.node.state import initial
+from poqi_core.node.step_outputs import Send
 from poqi_core.protocols import published
+from poqi_core.runs.possible_events import ExecutedStep
+from poqi_core.runs.run import Delivery
 from tests.changed_cores import run_with
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked
@@ -75,6 +86,27 @@ def test_a_lie_may_need_two_of_them(monkeypatch) -> None:
     assert {(one.label, one.final) for one in sent if getattr(one, "final", 0) is None} == {
         (-1, None)
     }
+
+
+def test_the_shipped_rules_are_spared_the_question(monkeypatch) -> None:
+    accept(monkeypatch, "message.final is None")
+    assert list_sent_non_labels(CONFIG, Safeguards(tries_everything=True)) == [-1, None]
+    assert list_sent_non_labels(CONFIG, Safeguards()) == []
+
+
+def test_planned_liars_repeat_only_the_commits_that_are_within_their_labels() -> None:
+    (case,) = asked(case="?AAB", views=1).instances()
+    for seed in range(10):
+        random = Random(seed)
+        liars = ViewAdversary(case, Inputs(case, random, has_batches=False), random)
+        liars.relent({})
+        state = initial(case.config, 1)
+        for final in None, case.labels:
+            sent = Send((2,), Commit(1, 0, final, 0, Fraction(1)))
+            liars.observe(ExecutedStep(Delivery(1, Sample(0, 0)), state, state, (sent,), Record()))
+        told = [lie.message for lie in liars.lies(state)]
+        assert {one.final for one in told if isinstance(one, Commit)} <= {*range(case.labels)}
+        assert any(isinstance(one, ViewChange) for one in told)
 
 
 def test_a_validation_that_raises_does_not_accept(monkeypatch) -> None:
