@@ -13,7 +13,7 @@ argument and lists all misbehaviours.
 from collections.abc import Callable, Collection, Iterator, Mapping
 from fractions import Fraction
 from itertools import combinations
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple, TypeAlias, cast
 
 from poqi_core.config import Config
 from poqi_core.messages.message_content import is_from_primary, with_value
@@ -41,6 +41,8 @@ from poqi_core.messages.message_types import (
 )
 from poqi_core.messages.prediction import Label, label_of, same_inputs
 from poqi_core.messages.valid_evidence import is_quorum, is_valid_evidence
+from poqi_core.node.state import NO_BALLOTS, BallotLog, NodeState
+from poqi_core.protocols.hardened import leader_of
 
 SignedMessages: TypeAlias = Mapping[int, Collection[Message]]
 """Node number -> the messages that it is known to have signed.  Nodes with none may be omitted."""
@@ -246,6 +248,22 @@ def _not_the_lock(config: Config, node: int, message: Message) -> bool:
     return message.lock.evidence != message.evidence
 
 
+class _StateInProposal(NamedTuple):
+    """The fields of a node's state that a proposal shows."""
+
+    sample: int
+    ballots: BallotLog = NO_BALLOTS
+
+
+def _is_out_of_turn(config: Config, node: int, proposal: Proposal) -> bool:
+    """Return whether ``proposal`` alone proves that ``node`` does not lead its ballot."""
+    shown = cast("NodeState", _StateInProposal(proposal.sample))
+    try:
+        return node != leader_of(config, shown, proposal.ballot)
+    except AttributeError:  # Edited rules need more to choose the leader, such as the rewards.
+        return False
+
+
 def _not_its_role(config: Config, node: int, message: Message) -> bool:
     """Return whether an honest node in the role of ``node`` would never send such a message."""
     if config.has_broadcast:
@@ -268,7 +286,7 @@ def _not_its_role(config: Config, node: int, message: Message) -> bool:
             counts = config.readings.primary_commit_counts == "yes"
             return node == config.primary(message.view) and not counts
         case Proposal():
-            return node != config.leader(message.sample, message.ballot)
+            return _is_out_of_turn(config, node, message)
         case BallotChange():
             return message.ballot < 1
     return False

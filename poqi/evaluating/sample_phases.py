@@ -22,7 +22,7 @@ from poqi_core.messages.message_types import (
     view_of,
 )
 from poqi_core.messages.prediction import ABSTAINS, Label, labels_of
-from poqi_core.node.state import NodeState
+from poqi_core.node.state import NodeState, initial
 from poqi_core.node.step_outputs import (
     Conflicted,
     Decided,
@@ -34,6 +34,7 @@ from poqi_core.node.step_outputs import (
     Settled,
     Undecided,
 )
+from poqi_core.protocols.hardened import leader_of
 from poqi_core.protocols.rules import most_honest
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_traces.text.waiting import waits_for
@@ -169,6 +170,8 @@ def _ballots(sample: EvaluatedSample) -> Iterator[str]:
             if any(isinstance(one, Settled) and one.sample == number for one in step.outputs):
                 deciders.setdefault(message.ballot, set()).add(step.delivery.node)
     entered = (step.after.ballots.ballot for step in sample.steps if step.after.sample == number)
+    states = (step.before for step in sample.steps if step.before.sample == number)
+    state = next(states, initial(config, 0, sample=number))
     for ballot in range(max(0, *entered, *deciders) + 1):
         evidence, nodes = [*proposed.get(ballot, ())], sorted(deciders.get(ballot, ()))
         what = f"{len(evidence)} different sets of predictions" if evidence else "nothing"
@@ -177,7 +180,7 @@ def _ballots(sample: EvaluatedSample) -> Iterator[str]:
         end = name_nodes(nodes, "accepts", "accept") if nodes else "no quorum of commits"
         if len(nodes) == len(sample.run.honest):
             end = "all accept"
-        leader = _role(sample, "leader", config.leader(number, ballot))
+        leader = _role(sample, "leader", leader_of(config, state, ballot))
         yield f"{ballot}: {leader} proposes {what}; {end}"
 
 

@@ -119,6 +119,15 @@ def timers(config: Config, state: NodeState) -> Timers:
     return Timers(BallotCollectionClosed(sample, ballot), BallotTimeOut(sample, ballot, again))
 
 
+def leader_of(config: Config, state: NodeState, ballot: int) -> int:
+    """Return whom a node in ``state`` takes for the leader of ``ballot`` in its current sample.
+
+    All code outside the rules asks this function.  For nodes to agree on their leaders, the rules
+    may choose them only by what they share: the sample, the ballot, the view and the rewards.
+    """
+    return _leader(Node(config, state._replace(ballots=state.ballots._replace(ballot=ballot))))
+
+
 def _log(node: Node, log: BallotLog) -> None:
     node.state = node.state._replace(ballots=log)
 

@@ -21,6 +21,7 @@ from poqi_core.messages.quoted_signatures import Statement, quoted
 from poqi_core.node.state import NodeState, finished
 from poqi_core.node.step_outputs import Send
 from poqi_core.properties import Property, Violation, is_termination
+from poqi_core.protocols.hardened import leader_of
 from poqi_core.protocols.running_timers import added_timers, running_timers
 from poqi_core.runs.partial_synchrony import MessageInFlight, RunningTimers, has_effect
 from poqi_core.runs.possible_events import DepartureError, Execution
@@ -144,8 +145,8 @@ def keeps_leaders(run: Run, state: GlobalState, shift: Shift) -> bool:
     config = run.config
     ballots = range(shift.lowest, shift.lowest + _BALLOTS_WITH_SAME_LEADERS)
     return all(
-        config.leader(sample, ballot) == config.leader(sample, ballot + shift.ballots)
-        for sample in {node.sample for node in state.states}
+        leader_of(config, node, ballot) == leader_of(config, node, ballot + shift.ballots)
+        for node in {one.sample: one for one in state.states}.values()
         for ballot in ballots
     )
 

@@ -8,6 +8,7 @@ from collections.abc import Collection, Sequence
 
 from poqi_common.core_edits import edited_rules
 from poqi_core import Config, NodeState
+from poqi_core.protocols.hardened import leader_of
 
 _TIMEOUTS_IN_VAIN = 4
 """How often timers expire in a sample that no ballot can decide; enough to change the leader."""
@@ -49,7 +50,7 @@ def has_crashed_primary(
         return config.primary(max(state.view for state in states)) in crashed
     # With timeouts, the last of many leaders is not the reason.
     has_one_leader = config.has_ballots and config.readings.timeout == "none"
-    return has_one_leader and config.leader(states[0].sample, 0) in crashed
+    return has_one_leader and leader_of(config, states[0], 0) in crashed
 
 
 def find_helpful_timeout(config: Config, crashed: Collection[int]) -> str | None:

@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 from poqi_core.messages.events import Received
 from poqi_core.node.state import NodeState, finished
 from poqi_core.node.step_outputs import Send
+from poqi_core.protocols.hardened import leader_of
 from poqi_core.runs.endless_runs import steps_of_loop
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_traces.drawings.frame import Slide, numbers
@@ -63,7 +64,8 @@ class _EndlessTable:
                 CellLine("note", "the same steps, again and again"),
             )
         for sample, ballot in self._ballots:
-            leader = self._run.config.leader(sample, ballot)
+            state = next(one for one in self._left if one.sample == sample)
+            leader = leader_of(self._run.config, state, ballot)
             style = "note" if leader in self._run.honest else "lie"
             yield (
                 CellLine("lie needed", "the loop"),

@@ -15,6 +15,7 @@ from poqi_core.messages.message_types import (
 )
 from poqi_core.node.state import NodeState, finished, has_begun
 from poqi_core.node.step_outputs import Send
+from poqi_core.protocols.hardened import leader_of
 from poqi_core.runs.endless_runs import steps_of_loop
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
@@ -122,20 +123,20 @@ def _ballots(
 ) -> Iterator[str]:
     """Yield a sentence for each way in which the ballots that nodes leave in the loop fail."""
     left = {
-        step.before.ballots.ballot
+        step.before.ballots.ballot: step.before
         for step in repeated
         if step.before.sample == sample and enters_ballot(step)
     }
     alike: dict[str, list[str]] = {}
     for ballot in sorted(left):
-        alike.setdefault(_failure(run, sample, ballot, executed), []).append(str(ballot))
+        alike.setdefault(_failure(run, left[ballot], executed), []).append(str(ballot))
     for what, ballots in alike.items():
         yield f"In {'ballot' if len(ballots) == 1 else 'ballots'} {joined(ballots)}, {what}."
 
 
-def _failure(run: Run, sample: int, ballot: int, executed: Sequence[ExecutedStep]) -> str:
-    """Say how far a ballot gets before nodes leave it."""
-    quorum = run.config.quorum
+def _failure(run: Run, state: NodeState, executed: Sequence[ExecutedStep]) -> str:
+    """Say how far the ballot of ``state`` gets before nodes leave it."""
+    quorum, sample, ballot = run.config.quorum, state.sample, state.ballots.ballot
     prepared = len(_senders(executed, EvidencePrepare, sample, ballot))
     committed = len(_senders(executed, EvidenceCommit, sample, ballot))
     if committed:
@@ -145,7 +146,7 @@ def _failure(run: Run, sample: int, ballot: int, executed: Sequence[ExecutedStep
             f"{counted(prepared, 'honest node')} {inflected(prepared, 'prepares', 'prepare')}, but "
             "none commits"
         )
-    if run.config.leader(sample, ballot) not in run.honest:
+    if leader_of(run.config, state, ballot) not in run.honest:
         return "the leader is faulty"
     if not _senders(executed, Proposal, sample, ballot):
         return "the honest leader proposes nothing"

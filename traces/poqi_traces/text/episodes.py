@@ -39,6 +39,7 @@ from poqi_core.node.step_outputs import (
     Settled,
     Undecided,
 )
+from poqi_core.protocols.hardened import leader_of
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_traces.broadcast_lies import find_broadcast_lies
 from poqi_traces.text.crashes import CutMessage, find_crashes
@@ -143,6 +144,7 @@ def episodes(
     else:
         _add_lies(trace, executed, steps, found)
     _add_last_messages(config, executed, found)
+    _correct_leaders(config, executed, found)
     for episode in found.values():
         episode.sample = _find_usual_sample(episode)
     for miscount in miscounts(trace, executed, steps):
@@ -215,6 +217,14 @@ def _add_crashes(
                 episode.addressed += [(node, to, send.message) for to in others]
 
 
+def _correct_leaders(config: Config, executed: Sequence[ExecutedStep], story: _Story) -> None:
+    """Ask a node in each ballot's own sample for its leader; another may have other rewards."""
+    in_sample = {taken.before.sample: taken.before for taken in executed}
+    for (sample, ballot), episode in story.items():
+        if config.has_ballots and sample in in_sample:
+            episode.leader = leader_of(config, in_sample[sample], ballot)
+
+
 def _add_last_messages(config: Config, executed: Sequence[ExecutedStep], story: _Story) -> None:
     """Complete the messages of a view that did not end, as its sentence names each node's last."""
     sent: dict[tuple[_Place, int], list[Message]] = {}
@@ -255,7 +265,7 @@ def _episode_of(config: Config, state: NodeState, about: object) -> tuple[_Place
     if config.has_ballots:
         sample = getattr(about, "sample", state.sample)
         ballot = getattr(about, "ballot", state.ballots.ballot if sample == state.sample else 0)
-        leader = config.leader(sample, ballot)
+        leader = leader_of(config, state._replace(sample=sample), ballot)
         return (sample, ballot), Episode(sample, f"ballot {ballot}", "leader", leader)
     if config.has_broadcast:
         signed = about.prediction if isinstance(about, Relay) else about

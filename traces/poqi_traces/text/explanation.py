@@ -29,6 +29,7 @@ from poqi_core.node.counted_messages import senders
 from poqi_core.node.rule_names import Clause
 from poqi_core.node.state import NodeState, awaited_sample, finished
 from poqi_core.node.step_outputs import AppliedRule, Decided, DecisionRule, Rejected, Send
+from poqi_core.protocols.hardened import leader_of
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
 from poqi_traces.broadcast_lies import find_broadcast_lies
@@ -167,7 +168,7 @@ def _waiting(trace: Trace, steps: Sequence[ExecutedStep]) -> str:
         return ""
     first, waiting = states[0], node_names([one.node for one in states]).capitalize()
     if config.has_ballots:
-        leader = config.leader(first.sample, first.ballots.ballot)
+        leader = leader_of(config, first, first.ballots.ballot)
         role = f"leader of ballot {first.ballots.ballot}"
         has_heard = any(one.ballots.candidate is not None for one in states)
     else:

@@ -74,6 +74,7 @@ from poqi_core.node.step_outputs import (
     Settled,
     Undecided,
 )
+from poqi_core.protocols.hardened import leader_of
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.text.names import in_own_names
@@ -495,7 +496,7 @@ def _early_messages(before: NodeState, after: NodeState) -> Iterator[str]:
 
 def _in_the_ballots(config: Config, before: NodeState, after: NodeState) -> Iterator[str]:
     old, new = before.ballots, after.ballots
-    leader = config.leader(after.sample, new.ballot)
+    leader = leader_of(config, after, new.ballot)
     leads = leader == after.node
     if new.ballot != old.ballot:
         who = "it" if leads else f"node {leader}"

@@ -19,6 +19,7 @@ from poqi_core.node.counted_messages import Tally
 from poqi_core.node.reasons_to_ignore import Reason
 from poqi_core.node.state import NodeState, awaited_sample, finished, has_begun
 from poqi_core.node.step_outputs import IgnoredEvent
+from poqi_core.protocols.hardened import leader_of
 from poqi_core.step import step
 from poqi_traces.text.steps import name_in_words
 
@@ -136,7 +137,7 @@ def next_in_ballot(config: Config, state: NodeState) -> tuple[type[Message], str
         return EvidencePrepare, _lacking("prepares", candidate.prepares.bit_count(), config.quorum)
     if not has_begun(config, log):
         return BallotChange, _lacking("ballot changes", len(log.changes), config.quorum)
-    if config.leader(state.sample, log.ballot) == state.node:
+    if leader_of(config, state, log.ballot) == state.node:
         return (
             SignedPrediction,
             f"evidence to propose (has {counted(len(log.collected), 'prediction')})",

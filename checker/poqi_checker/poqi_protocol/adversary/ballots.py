@@ -34,6 +34,7 @@ from poqi_core.messages.message_types import (
 from poqi_core.messages.prediction import labels_of
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import Send, Settled
+from poqi_core.protocols.hardened import leader_of
 from poqi_core.runs.possible_events import ExecutedStep
 
 
@@ -233,7 +234,7 @@ class BallotAdversary(Adversary):
         return self.arrival(state, message) is Timing.NOW
 
     def _predictions(self, plan: Plan, state: NodeState) -> Iterator[SignedPrediction]:
-        if state.node == self.config.leader(state.sample, state.ballots.ballot):
+        if state.node == leader_of(self.config, state, state.ballots.ballot):
             for signed in plan.evidence:
                 if signed.node in self.liars:
                     label = self.inputs.lie(labels_of(signed.label)[0], state.sample)
@@ -261,11 +262,11 @@ class BallotAdversary(Adversary):
         evidence = plan.evidence if is_reached else plan.other
         if evidence is None:
             return
-        leader = self.config.leader(sample, ballot)
+        leader = leader_of(self.config, state, ballot)
         if leader not in self.liars:
             yield Proposal(self.liars[0], sample, ballot, evidence, None)
             for earlier in range(max(0, ballot - self.config.nodes), ballot):
-                if (liar := self.config.leader(sample, earlier)) in self.liars:
+                if (liar := leader_of(self.config, state, earlier)) in self.liars:
                     yield Proposal(liar, sample, earlier, evidence, None)
             return
         if plan.malformed is not None:

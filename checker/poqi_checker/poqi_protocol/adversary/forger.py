@@ -53,6 +53,7 @@ from poqi_core.messages.message_types import (
 from poqi_core.messages.prediction import Batch, Label, label_of
 from poqi_core.messages.valid_evidence import is_valid_evidence
 from poqi_core.node.state import NodeState
+from poqi_core.protocols.hardened import leader_of
 from poqi_core.runs.possible_events import Execution
 
 FOR_CURRENT_BALLOT = 0.9
@@ -240,7 +241,8 @@ class Forger:
         if evidence is None:
             return None
         if kind is Proposal:
-            return Proposal(self._config.leader(sample, ballot), sample, ballot, evidence, lock)
+            leader = leader_of(self._config, state._replace(sample=sample), ballot)
+            return Proposal(leader, sample, ballot, evidence, lock)
         if kind in VOTES:
             return vote_of(kind, sender, sample, ballot, evidence)
         signers = self._quorum(EvidenceCommit, sample, ballot, evidence)

@@ -36,6 +36,7 @@ from poqi_core.messages.message_types import (
 from poqi_core.messages.prediction import LabelOrBatch, labels_of
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import Settled
+from poqi_core.protocols.hardened import leader_of
 from poqi_core.runs.possible_events import ExecutedStep
 
 
@@ -89,7 +90,8 @@ class SteeredAdversary(BallotAdversary):
     def _led_by_liar(self, sample: int, ballot: int, direction: int = 1) -> int:
         """Return the nearest ballot that a liar leads, from ``ballot`` on; else ``ballot``."""
         ballots = range(ballot, max(ballot + direction * self.config.nodes, -1), direction)
-        return next((b for b in ballots if self.config.leader(sample, b) in self.liars), ballot)
+        state = self._aim.state._replace(sample=sample)
+        return next((b for b in ballots if leader_of(self.config, state, b) in self.liars), ballot)
 
     def _is_idle(self, sample: int, ballot: int) -> bool:
         return sample == self._sample and ballot not in self._busy and not self._known.has_relented

@@ -54,6 +54,7 @@ from poqi_core.misbehaviour import without_reward
 from poqi_core.node.message_validity import returns_to_sender
 from poqi_core.node.state import NodeState, awaited_sample, finished, initial
 from poqi_core.node.step_outputs import Decided, Output, Send
+from poqi_core.protocols.hardened import leader_of
 from poqi_core.protocols.running_timers import added_timers, collection_timer, round_end, time_out
 
 LABELS = 3
@@ -289,7 +290,7 @@ class WalkInBallots(Walk):
             self._evidence(sample, 0.2 if form == 2 else 0.8),
             self._lock(sample, about),
         )
-        leader = self.config.leader(sample, about)
+        leader = leader_of(self.config, self.state._replace(sample=sample), about)
         senders = [leader] if form == 2 and leader != self.node else self.peers
         for sender in self._some(senders):
             said = self._message(form, sender, about, evidence, lock)
