@@ -1,8 +1,9 @@
 """The end of a partially synchronous run: the network becomes timely, and the liars go on.
 
 The run begins as any asynchronous random run, up to a step that is drawn.  All messages that are on
-their way then are lost.  After that, network and liars keep to habits that are drawn once, so that
-a run which does not end soon comes back to an earlier state (:mod:`poqi_core.runs.endless_runs`).
+their way then are lost, and in some runs also those of an outage that follows.  After that, network
+and liars keep to habits that are drawn once, so that a run which does not end soon comes back to an
+earlier state (:mod:`poqi_core.runs.endless_runs`).
 """
 
 from collections.abc import Collection, Iterator, Sequence
@@ -28,7 +29,8 @@ from poqi_core.messages.message_types import (
     SignedPrediction,
 )
 from poqi_core.node.state import NodeState, finished
-from poqi_core.protocols.running_timers import added_timers
+from poqi_core.protocols.hardened import leader_of
+from poqi_core.protocols.running_timers import added_timers, time_out
 from poqi_core.runs.endless_runs import (
     GlobalState,
     confirmed_shift,
@@ -49,6 +51,8 @@ _MOST_FALSE_LOOPS = 2
 """A run is given up after so many loops that end in a later repetition; each takes a replay."""
 _MOST_WAVES = 8
 """How many messages, each caused by the one before, can arrive within one unit of time."""
+_OUTAGES = 0, 0, 0, 3, 20
+"""The lengths of an outage; one is drawn.  Only a long one shows that a node stops resending."""
 
 until_edited(repeats)
 
@@ -67,6 +71,7 @@ class Habits(NamedTuple):
         quick_nodes: the nodes at which all messages arrive at once.
         is_leader_quick: True if they also do at a node that leads its ballot or the next.
         fills_buffers: True if the liars send each node a message of each type that it must keep.
+        outage: how many timeouts expire just before time 1, while all messages are lost.
     """
 
     order: Sequence[object]
@@ -79,6 +84,7 @@ class Habits(NamedTuple):
     quick_nodes: Collection[int] = ()
     is_leader_quick: bool = False
     fills_buffers: bool = False
+    outage: int = 0
 
 
 def draw_habits(run: Run, random: Random) -> Habits:
@@ -136,9 +142,17 @@ def with_timely_end(
         assert aim is not None
         length = _length_near(run, aim, random)
     habits = draw_habits(run, random)
+    habits = habits._replace(outage=random.choice(_OUTAGES))
     played = TimelyRun(run, length, habits, has_added_timers=has_added_timers).play()
     if played.execution.run.loop is None:
         return played
+    # A counterexample should have no longer outage than it needs.
+    for outage in sorted({one for one in _OUTAGES if one < habits.outage}):
+        briefer = habits._replace(outage=outage)
+        other = TimelyRun(run, length, briefer, has_added_timers=has_added_timers).play()
+        if other.execution.run.loop is not None:
+            played, habits = other, briefer
+            break
     # A shorter beginning often stalls too, and is easier to read.
     for shorter in sorted({0, length // 8, length // 4, length // 2} - {length}):
         other = TimelyRun(run, shorter, habits, has_added_timers=has_added_timers).play()
@@ -171,6 +185,9 @@ class TimelyRun:
         self._added_length = (1, COLLECTION, TIMEOUT)[length % 3]
         for delivery in run.deliveries[:length]:
             self._perform(delivery)
+        for _ in range(habits.outage):
+            for node in run.honest:
+                self._deliver(node, time_out(run.config, self._states[node]))
 
     def play(self) -> Player:
         """Go on until all nodes have finished, the run repeats, or it has had its time."""
@@ -256,7 +273,7 @@ class TimelyRun:
             return True
         state = self._states[sent.node]
         ballots = state.ballots.ballot, state.ballots.ballot + 1
-        leaders = (self._run.config.leader(state.sample, ballot) for ballot in ballots)
+        leaders = (leader_of(self._run.config, state, ballot) for ballot in ballots)
         return habits.is_leader_quick and sent.node in leaders
 
     def _place(self, due: tuple[int, Event]) -> tuple[int, int]:
@@ -271,7 +288,7 @@ class TimelyRun:
         config = self._run.config
         sample = state.sample
         ballot = state.ballots.ballot + habits.lead
-        is_leader = habits.tells_leader and config.leader(sample, ballot) == state.node
+        is_leader = habits.tells_leader and leader_of(config, state, ballot) == state.node
         if ballot == 0 or state.prediction is None or not (is_leader or state.node in habits.told):
             return
         lock = None
@@ -291,7 +308,7 @@ class TimelyRun:
         for liar in self._run.faulty:
             far = state.ballots.ballot + 2 * config.nodes
             turns = range(far, far + config.nodes)
-            ballot = next((turn for turn in turns if config.leader(sample, turn) == liar), far)
+            ballot = next((turn for turn in turns if leader_of(config, state, turn) == liar), far)
             lies: list[Message] = [
                 Proposal(liar, sample, ballot, evidence, None),
                 EvidencePrepare(liar, sample, ballot, evidence),
