@@ -28,6 +28,7 @@ from poqi_checker.symbolic.terms import (
     term,
 )
 from poqi_checker.symbolic.values import (
+    AMOUNT,
     Case,
     Either,
     Items,
@@ -44,7 +45,9 @@ from poqi_checker.symbolic.values import (
     cases_of,
     class_of,
     first_of,
+    is_amount,
     is_number,
+    is_rewards,
     is_truth,
     leaves_of,
     merge,
@@ -64,6 +67,7 @@ class Containers(Integers):
             :class:`.Vector` is.  That keeps formulas small, but a number says nothing of the items.
         reads: what the results so far depend on.
         numbers: tuple -> its number, for those that have been given one.
+        has_read_rewards: True once code has looked into a table of rewards.
     """
 
     def __init__(self, width: int) -> None:
@@ -73,6 +77,7 @@ class Containers(Integers):
         self._is_in_block = False
         self.numbered: tuple[type, ...] = ()
         self.numbers: dict[Items, Int] = {}
+        self.has_read_rewards = False
 
     def check_plain(self, cls: type, *allowed: str) -> None:
         """Refuse a class with special methods of its own, apart from the ``allowed`` ones."""
@@ -117,6 +122,10 @@ class Containers(Integers):
             return Items(list(x.slots if x.cls is list else keys))
         if isinstance(x, Struct) and issubclass(x.cls, tuple):
             return tuple_of(x.fields.values())
+        if is_rewards(x):
+            self.has_read_rewards = True
+            amounts = (term("?amount", x.number, node) for node in range(self.width))
+            return tuple_of(Opaque(AMOUNT, amount) for amount in amounts)
         if type(x) is str:
             return tuple_of(x)
         raise UnsupportedError(f"iterates over a {class_of(x).__name__}")
@@ -293,7 +302,7 @@ class Containers(Integers):
             return x
         if isinstance(x, Either):
             return self.truth(self.each(x, self.truth))
-        if is_number(x):
+        if is_number(x) or is_amount(x):
             return not_(self.equal(x, 0))
         if isinstance(x, Struct):
             return bool(x.fields) or not issubclass(x.cls, tuple)
@@ -338,6 +347,8 @@ class Containers(Integers):
             return a == b
         if is_number(a) and is_number(b):
             return self._equal_numbers(a, b)
+        if is_amount(a) or is_amount(b):
+            return eq(self.scaled(a), self.scaled(b))
         if isinstance(a, Opaque) and isinstance(b, Opaque) and a.name == b.name:
             return eq(a.number, b.number)
         class_a, other = class_of(a), class_of(b)
@@ -419,6 +430,8 @@ class Containers(Integers):
         """Return ``a < b`` for two numbers, or two tuples of the same constant length."""
         if isinstance(a, Either) or isinstance(b, Either):
             return self.truth(self.each(a, lambda x: self.each(b, lambda y: self.less(x, y))))
+        if is_amount(a) or is_amount(b):
+            return lt(self.scaled(a), self.scaled(b))
         if not (issubclass(class_of(a), tuple) and issubclass(class_of(b), tuple)):
             return lt(as_integer(a), as_integer(b))
         # The first items that differ decide, so the formula is built from the last ones.

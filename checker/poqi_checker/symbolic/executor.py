@@ -37,7 +37,7 @@ from poqi_checker.budget import check_budget
 from poqi_checker.symbolic.containers import DICTIONARIES
 from poqi_checker.symbolic.functions import MISSING, Appended, Functions
 from poqi_checker.symbolic.log_calls import FORMATTED_TEXT
-from poqi_checker.symbolic.terms import Bool, and_, fresh, ite_bool, not_, or_, term, times
+from poqi_checker.symbolic.terms import Bool, and_, fresh, ite_bool, not_, or_, term
 from poqi_checker.symbolic.values import (
     Binding,
     Case,
@@ -53,6 +53,7 @@ from poqi_checker.symbolic.values import (
     Value,
     Vector,
     class_of,
+    is_amount,
     is_number,
     is_truth,
     leaves_of,
@@ -449,7 +450,7 @@ class Executor(Functions):
         if isinstance(node.op, ast.Invert):
             return self.each(x, self.inverted)
         if isinstance(node.op, ast.USub):
-            return times(-1, self.integer(x))
+            return self.each(x, lambda y: self.arithmetic(ast.Mult(), -1, y))
         raise UnsupportedError(f"uses the operator {type(node.op).__name__}")
 
     def _BinOp(self, node: ast.BinOp, frame: _Frame) -> Value:
@@ -461,7 +462,7 @@ class Executor(Functions):
         if isinstance(a, type | UnionType) and isinstance(b, type | UnionType):
             if isinstance(op, ast.BitOr):
                 return a | b
-        if class_of(a) not in (tuple, list):
+        if is_amount(a) or class_of(a) not in (tuple, list):
             return self.arithmetic(op, a, b)
         if isinstance(op, ast.Add) and class_of(a) is class_of(b):
             slots = self.slots(a) + self.slots(b)

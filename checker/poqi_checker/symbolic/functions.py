@@ -29,11 +29,13 @@ from poqi_checker.symbolic.terms import (
     times,
 )
 from poqi_checker.symbolic.values import (
+    AMOUNT,
     Case,
     Items,
     ItemSlot,
     Lazy,
     Mutable,
+    Opaque,
     Struct,
     Value,
     Vector,
@@ -41,6 +43,7 @@ from poqi_checker.symbolic.values import (
     cases_of,
     class_of,
     first_of,
+    is_amount,
     is_number,
     is_truth,
     merge,
@@ -317,6 +320,10 @@ class Functions(Containers):
 
     def _sum(self, x: Value, start: Value = 0) -> Value:
         cases = self.singles(x, in_order=False)
+        summands = start, *(item for _, item in cases)
+        if any(is_amount(case) for summand in summands for _, case in cases_of(summand)):
+            amounts = (ite_int(there, item, 0) for there, item in self.mapped(cases, self.scaled))
+            return Opaque(AMOUNT, add(self.scaled(start), *amounts))
         truths = [and_(there, item) for there, item in cases if is_truth(item)]
         others = self.mapped([case for case in cases if not is_truth(case[1])], self.integer)
         return add(self.integer(start), count(truths), *(ite_int(c, item, 0) for c, item in others))
@@ -382,7 +389,8 @@ class Functions(Containers):
             return Mutable(list, self.path, [self._sorted_block(slots, key)])
         ranked = self._ranked(x, key)
         # The first number of each key.  If ``width`` of these are constants, they are nodes.
-        leads = [rank if is_number(rank) else self.subscript(rank, 0) for _, rank, _ in ranked]
+        ranks = (rank for _, rank, _ in ranked)
+        leads = [x if is_number(x) or is_amount(x) else self.subscript(x, 0) for x in ranks]
         are_records = all(isinstance(item, Struct) for _, _, item in ranked)
         if are_records and not reverse and sum(type(lead) is int for lead in leads) >= self.width:
             return Mutable(list, self.path, self._by_buckets(ranked, leads))

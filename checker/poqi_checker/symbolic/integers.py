@@ -1,4 +1,8 @@
-"""Arithmetic, and integers as sets of bits."""
+"""Arithmetic, and integers as sets of bits.
+
+Rewards are fractions.  Any finite number of them has a common denominator, so their sums and
+comparisons are those of integers.  An operation whose result depends on that choice is refused.
+"""
 
 import ast
 
@@ -21,12 +25,15 @@ from poqi_checker.symbolic.terms import (
     times,
 )
 from poqi_checker.symbolic.values import (
+    AMOUNT,
     Mask,
+    Opaque,
     Value,
     as_integer,
     as_mask,
     divided,
     first_of,
+    is_amount,
     is_truth,
 )
 from poqi_common.source import UnsupportedError
@@ -40,6 +47,24 @@ class Integers(Paths):
     def __init__(self, width: int) -> None:
         super().__init__()
         self.width = width
+        self.denominator = add(natural(term("?common_denominator", 0)), 1)
+
+    def scaled(self, x: Value) -> Int:
+        """Return a reward or an integer, times the common denominator of all rewards."""
+
+        def of_case(y: Value) -> Int:
+            return y.number if is_amount(y) else _product(as_integer(y), self.denominator)
+
+        return as_integer(self.each(x, of_case))
+
+    def _of_amounts(self, op: ast.operator, a: Value, b: Value) -> Opaque:
+        if isinstance(op, ast.Add | ast.Sub):
+            a, b = self.scaled(a), self.scaled(b)
+        elif isinstance(op, ast.Mult) and is_amount(a) != is_amount(b):
+            a, b = (x.number if is_amount(x) else x for x in (a, b))
+        else:
+            raise UnsupportedError(f"applies the operator {type(op).__name__} to {AMOUNT}")
+        return Opaque(AMOUNT, as_integer(self.arithmetic(op, a, b)))
 
     def integer(self, x: Value) -> Int:
         """Return the term of a value that must be a number."""
@@ -47,6 +72,8 @@ class Integers(Paths):
 
     def arithmetic(self, op: ast.operator, a: Value, b: Value) -> Value:
         """Apply a binary operator to two numbers."""
+        if is_amount(a) or is_amount(b):
+            return self._of_amounts(op, a, b)
         if isinstance(op, ast.BitOr | ast.BitAnd):
             return self._bitwise(a, b, is_or=isinstance(op, ast.BitOr))
         if isinstance(op, ast.LShift | ast.RShift):

@@ -1,8 +1,8 @@
 """What to write in place of Python that the executor cannot follow."""
 
 _FOR_REWARDS = (
-    "there is no remedy, as no rule outside the outcome can read the rewards and be proved: test "
-    "this edit with `poqi simulate`, or give a rule that only chooses the label to `poqi.inside`"
+    "only add, subtract and compare the rewards in the node's state, and multiply them by "
+    "integers, such as `3 * a > 2 * b` for `a > b * 2 / 3`"
 )
 _FOR_SCORES = (
     "there is no remedy, as no rule can read scores and be proved: test this edit with "
@@ -10,6 +10,8 @@ _FOR_SCORES = (
 )
 
 _REMEDIES = {
+    "an amount of reward": _FOR_REWARDS,
+    "makes a Fraction": _FOR_REWARDS,
     "type tuple[fractions.Fraction": _FOR_REWARDS,
     "type <class 'fractions.Fraction'>": _FOR_REWARDS,
     "type tuple[float": _FOR_SCORES,

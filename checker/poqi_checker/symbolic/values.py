@@ -111,6 +111,22 @@ class Opaque:
     """The names of its attributes that are integers."""
 
 
+AMOUNT = "an amount of reward"
+"""The name of an opaque fraction; its number is that fraction times a common denominator."""
+REWARDS = "the table of rewards"
+"""The name of an opaque tuple that has an :data:`AMOUNT` for each node."""
+
+
+def is_amount(x: Value) -> TypeGuard[Opaque]:
+    """Return whether ``x`` is an :data:`AMOUNT`."""
+    return isinstance(x, Opaque) and x.name == AMOUNT
+
+
+def is_rewards(x: Value) -> TypeGuard[Opaque]:
+    """Return whether ``x`` is a table of :data:`REWARDS`."""
+    return isinstance(x, Opaque) and x.name == REWARDS
+
+
 @dataclass(eq=False)
 class Binding:
     """A variable or attribute: each value that was assigned to it, with the path."""
@@ -200,6 +216,8 @@ def class_of(x: Value) -> type:
     """Return ``type(x)``."""
     if is_number(x):
         return bool if is_truth(x) else int
+    if is_rewards(x):
+        return tuple
     if isinstance(x, Opaque | Lazy | Native | Either):
         raise UnsupportedError(f"looks into {getattr(x, 'name', 'a generator or function')}")
     if isinstance(x, Struct | Items | Mutable):

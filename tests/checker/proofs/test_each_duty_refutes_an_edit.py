@@ -254,6 +254,7 @@ OF_A_FIRST_STATE = {
 }
 
 LEADERS = "let f+1 nodes lead any f+1 ballots in a row"
+SAME_LEADERS = "choose the leader only by sample, ballot, view and rewards"
 BUFFERS = "buffer an early message"
 KEEPS = "keep a buffered message until it is handled"
 RETRIES = "retry each buffered message"
@@ -406,7 +407,7 @@ HARMLESS_RETRIES = {
 def test_each_duty_has_an_edit():
     assert {*OF_THE_MODEL, LEADERS, BUFFERS, KEEPS, RETRIES} == {*all_duties()}
     others = re.findall(r'Duty\(\s*"(.*?)"', inspect.getsource(summaries))
-    assert {*BESIDE_THE_MODEL, *OF_A_FIRST_STATE} == {*others}
+    assert {*BESIDE_THE_MODEL, *OF_A_FIRST_STATE, SAME_LEADERS} == {*others}
 
 
 @pytest.mark.slow  # Runs a proof.
@@ -436,6 +437,14 @@ def test_the_leaders_must_take_turns(monkeypatch):
     notice_edits()
     found = missed_duty(Config(4, 1, HARDENED))
     assert (found.reason, found.is_confirmed) == (f"misses its duty to {LEADERS}", True)
+
+
+@pytest.mark.slow  # Runs a proof.
+@pytest.mark.parametrize("more", ["node.id", "len(node.state.proofs)", "node.state.opened"])
+def test_all_nodes_must_choose_the_same_leaders(more, monkeypatch):
+    edit(monkeypatch, hardened, "_leader", "node.state.sample", f"node.state.sample + {more}")
+    found = duty_check.check_leaders(FOUR, WORK)
+    assert (found.reason, found.is_confirmed) == (f"misses its duty to {SAME_LEADERS}", True)
 
 
 def test_termination_is_about_all_labels(monkeypatch):

@@ -84,7 +84,12 @@ STEPS = [
     (DECIDES, None),
     (case(DECIDES, absent=[Commit(3, 0, 2, X)]), "committed the evidence in one ballot"),
     (case(sent=[SAID[0], DecisionProof(0, 0, 0, X, 0b1110)]), None),
-    (case(sent=[DecisionProof(0, 0, 0, X, 0b0111)]), "signatures that it has not seen"),
+    (
+        case(sent=[DecisionProof(0, 0, 0, X, 0b1110)], absent=[Commit(1, 0, 0, X)]),
+        "signatures that it has not seen",
+    ),
+    # To quote a commit of its own is to sign it.
+    (case(sent=[DecisionProof(0, 0, 0, X, 0b0111)]), "keeps no lock of its commit"),
     (case(sent=[SignedPrediction(0, 0, 2)]), "that its model has not given"),
 ]
 

@@ -45,7 +45,7 @@ def prover(monkeypatch):
     monkeypatch.setattr(check, "is_proved_as_shipped", lambda config: False)
     monkeypatch.setattr(check, "proof_lock", nullcontext)
     monkeypatch.setattr(check, "_prove", prove)
-    monkeypatch.setattr(votes, "in_random_votes", lambda config: None)
+    monkeypatch.setattr(votes, "in_random_votes", lambda *_: None)
     return prover
 
 
@@ -80,7 +80,7 @@ def test_outcomes_are_proved_for_each_number_of_votes_and_for_small_batches(prov
 )
 def test_an_outcome_can_fail_before_any_formula(module, name, prover, monkeypatch):
     prover.edited = True
-    monkeypatch.setattr(module, name, failure)
+    monkeypatch.setattr(module, name, lambda config, *_: failure(config))
     assert check.wrong_outcome(of_size(4)).reason == "fails"
 
 

@@ -233,12 +233,14 @@ def test_a_changed_move_misses_its_duty(duty):
 
 
 def test_leaders_must_take_turns_only_within_the_limits(monkeypatch):
-    assert [*summaries.of_leaders(CONFIG, 5, 2)] == [
-        duties.Duty("let f+1 nodes lead any f+1 ballots in a row", True)
+    states = initial(CONFIG, 0, sample=5), initial(CONFIG, 1)
+    assert [*summaries.of_leaders(CONFIG, *states, 2)] == [
+        duties.Duty("choose the leader only by sample, ballot, view and rewards", True),
+        duties.Duty("let f+1 nodes lead any f+1 ballots in a row", True),
     ]
     monkeypatch.setattr(Config, "leader", lambda config, sample, ballot: 0)
-    assert missed(summaries.of_leaders(CONFIG, 5, BALLOTS - 1))
-    assert not missed(summaries.of_leaders(CONFIG, 5, BALLOTS))
+    assert missed(summaries.of_leaders(CONFIG, *states, BALLOTS - 1))
+    assert not missed(summaries.of_leaders(CONFIG, *states, BALLOTS))
 
 
 @pytest.mark.parametrize(("quorum", "signers"), [(5, 4), (5, 5), (6, 5), (6, 6)])

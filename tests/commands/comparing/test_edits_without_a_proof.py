@@ -32,13 +32,13 @@ STOP = "--stop-without-proof"
 @pytest.mark.parametrize(
     ("hint", "remedy"),
     [
-        (tuple[Fraction, ...], "there is no remedy, as no rule outside the outcome can read the"),
-        (Fraction, "there is no remedy, as no rule outside the outcome can read the rewards"),
+        (tuple[Fraction, ...], "only add, subtract and compare the rewards in the node's state"),
+        (Fraction, "only add, subtract and compare the rewards"),
         (tuple[float, ...], "there is no remedy, as no rule can read scores"),
         (dict[int, int], "use an integer"),
     ],
 )
-def test_rewards_and_scores_have_no_remedy(hint, remedy):
+def test_the_remedies_for_rewards_and_scores(hint, remedy):
     assert remedy_for(f"looks into a value of the type {hint}").startswith(remedy)
 
 

@@ -7,7 +7,8 @@ meets its obligations.  Both are plain Python, so CPython confirms each refutati
 Safety, or what a step may do:
 
 - What is proved: :mod:`.invariant` with :mod:`.layout`, :mod:`.first_state`, :mod:`.obligations`
-  with :mod:`.ballots`, :mod:`.guards` and :mod:`.broadcast`, and :mod:`.outcome`.
+  with :mod:`.ballots`, :mod:`.guards` and :mod:`.broadcast`, and :mod:`.outcome`.  A certificate
+  also needs the steps to take none of the :mod:`.liberties`.
 - The formulas: :mod:`.arbitrary` makes the inputs for :mod:`.start`, :mod:`.steps` with
   :mod:`.buffer`, and :mod:`.votes`.  :mod:`.formulas` is the base of all.
 

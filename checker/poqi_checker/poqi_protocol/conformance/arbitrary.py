@@ -10,6 +10,7 @@ import typing
 from collections.abc import Sequence
 from contextlib import suppress
 from enum import Enum
+from fractions import Fraction
 from functools import cache
 from types import NoneType
 
@@ -18,6 +19,7 @@ from poqi_checker.poqi_protocol.conformance.layout import FieldPath, Layout, lay
 from poqi_checker.symbolic.executor import Executor
 from poqi_checker.symbolic.terms import Bool, Expr, Int, and_, fresh, implies, or_, term
 from poqi_checker.symbolic.values import (
+    REWARDS,
     Either,
     Items,
     ItemSlot,
@@ -41,6 +43,7 @@ from poqi_core.config import Config
 from poqi_core.messages.events import Event, Received
 from poqi_core.messages.message_types import SignedPrediction
 from poqi_core.node.state import NodeState
+from poqi_core.protocols.outcome_from_evidence import SampleOutcome
 
 _MASKS = "signers", "prepares", "commits", "equivocators"
 """The integers that are given bit by bit.  That is still any integer, only in an easier form."""
@@ -150,8 +153,21 @@ class Arbitrary:
         """Return any record of a class that has the ``given`` fields."""
         fields = {}
         for name, hint in self._fields_of(cls).items():
-            fields[name] = given[name] if name in given else self._of(hint, name, unknowns.at(name))
+            if name in given:
+                fields[name] = given[name]
+            elif cls is SampleOutcome:
+                fields[name] = self._own_field(hint, name, unknowns.at(name))
+            else:
+                fields[name] = self._of(hint, name, unknowns.at(name))
         return Struct(cls, fields, unknowns.make())
+
+    def _own_field(self, hint: object, name: str, unknowns: _Unknowns) -> Value:
+        """Return any field of a state or an outcome; unlike a lie, these have N rewards."""
+        if (name, hint) != ("rewards", tuple[Fraction, ...]):
+            return self._of(hint, name, unknowns)
+        rewards = Opaque(REWARDS, unknowns.make())
+        self.parts.append(Part(rewards, hint, name))
+        return rewards
 
     def _fields_of(self, cls: type) -> dict[str, object]:
         """Return the type of each field."""
@@ -215,7 +231,8 @@ class Arbitrary:
             for name, inner in self._fields_of(cls).items():
                 fields[name] = self._narrowed(inner, (*path, name), layout)
             return Struct(cls, fields, fresh())
-        return self._of(hint, path[-1], _Unknowns())
+        make = self._own_field if len(path) == 1 else self._of
+        return make(hint, path[-1], _Unknowns())
 
     def _slot(self, hint: object, **given: Value) -> ItemSlot:
         """Return a place in a tuple of the type ``hint``, which is empty or has any record."""

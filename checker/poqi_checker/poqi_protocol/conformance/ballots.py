@@ -161,8 +161,22 @@ def signatures_made(
         counted.append(EvidencePrepare(me, sample, log.ballot, log.candidate.evidence))
         if log.candidate.commits >> me & 1:
             counted.append(EvidenceCommit(me, sample, log.ballot, log.candidate.evidence))
+    if (commit := own_commit_in_proof(before, sent)) is not None:
+        made.append(commit)
     unsent = [signature for signature in counted if signature not in made and after is not before]
     return tuple(signature for signature in (*made, *unsent) if not signatures.signed(signature))
+
+
+def own_commit_in_proof(before: NodeState, sent: Sequence[Message]) -> EvidenceCommit | None:
+    """Return the node's own commit, if it is among those of the decision that the node proves.
+
+    A decision clears the log, so only its proof shows a commit that was counted in the same step.
+    """
+    proofs = [message for message in sent if isinstance(message, DecisionProof)]
+    proof = next((proof for proof in proofs if proof.sample == before.sample), None)
+    if proof is None or not proof.signers >> before.node & 1:
+        return None
+    return EvidenceCommit(before.node, proof.sample, proof.ballot, proof.evidence)
 
 
 def actions(

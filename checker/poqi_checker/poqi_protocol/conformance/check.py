@@ -5,7 +5,7 @@ and wrong at another, so edited rules are proved at the very size that is asked.
 """
 
 import os
-from collections.abc import Hashable, Iterator, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterator, Sequence
 from contextlib import closing, nullcontext
 from dataclasses import replace
 from functools import cache, reduce
@@ -35,7 +35,9 @@ from poqi_checker.poqi_protocol.conformance.kinds import (
     retried_kinds,
 )
 from poqi_checker.poqi_protocol.conformance.layout import MOST_PROOFS
+from poqi_checker.poqi_protocol.conformance.liberties import LIBERTIES, READS_REWARDS
 from poqi_checker.poqi_protocol.conformance.obligations import RETRY, STEP_MODULE
+from poqi_checker.poqi_protocol.conformance.outcome import outcome_obligations, totality_obligations
 from poqi_checker.poqi_protocol.conformance.shipped import (
     find_unlisted_edit,
     is_edited,
@@ -90,11 +92,23 @@ class _StartKind(NamedTuple):
 
 
 class _VoteKind(NamedTuple):
-    """All outcomes of ``size`` predictions about ``batch`` inputs; 0 stands for single labels."""
+    """All outcomes of ``size`` predictions about ``batch`` inputs; 0 stands for single labels.
+
+    With ``any_winner``, they need only be total.
+    """
 
     config: Config
     size: int
     batch: int
+    any_winner: bool = False
+
+
+class _Steps(NamedTuple):
+    """The largest size for which z3's work is enough, and what it has found of the steps there."""
+
+    config: Config
+    forbidden: ForbiddenStep | None
+    liberties: tuple[str, ...] = ()
 
 
 _Kind: TypeAlias = _StartKind | StepKind | _VoteKind | DutyKind
@@ -133,10 +147,17 @@ def _for_parts(config: Config, nodes: int) -> Config:
     return _at_most(config, nodes)
 
 
-def gap_in_size(config: Config, proved: Config) -> str | None:
-    """Say why edited rules, whose steps have passed at ``proved``, are not proved at ``config``."""
+def gap_in_steps(config: Config, proved: Config) -> str | None:
+    """Say why edited steps that have passed at ``proved`` are not proved at ``config``."""
     if proved.nodes != config.nodes:
         return f"these edited rules are proved only at N={proved.nodes}"
+    return None
+
+
+def gap_in_size(config: Config, proved: Config) -> str | None:
+    """Return :func:`gap_in_steps`, or say the same of an edited outcome."""
+    if (gap := gap_in_steps(config, proved)) is not None:
+        return gap
     outcome = outcome_config(config)
     if outcome is not None and outcome.nodes != config.nodes and is_outcome_edited():
         return f"this edited outcome is proved only at N={outcome.nodes}"
@@ -148,18 +169,54 @@ def forbidden_step(
 ) -> ForbiddenStep | None:
     """Return a step of the code that the proofs may not allow; None if there is none.
 
+    The outcome must be the plurality or the median, and the steps must take none of the
+    :mod:`.liberties`.  A certificate needs all that; :func:`step_against_agreement` asks less.
+
     What is proved is remembered on disk until the code that it has read changes.  ``with_buffer``
     may be False for a statement about nodes that keep no early messages.
 
     Raises:
         ExhaustedError: the budget of the running search is used up.
     """
+    steps = _general(config, keep_early=with_buffer)
+    return _first_forbidden(config, steps, workers, wrong_outcome, LIBERTIES)
+
+
+def step_against_agreement(config: Config, workers: int = 1) -> ForbiddenStep | None:
+    """Return a step that the proof of agreement on evidence may not allow; None if there is none.
+
+    The outcome need only be pure.  If the steps :func:`read_rewards`, the caller must show that it
+    leaves a fraction for each node.
+
+    Raises:
+        ExhaustedError: the budget of the running search is used up.
+    """
+    # The search of a broadcast lets the first sample stand for all.
+    refused = () if config.has_ballots else LIBERTIES
+    return _first_forbidden(config, _general(config, keep_early=True), workers, _impurity, refused)
+
+
+def read_rewards(config: Config) -> bool:
+    """Return whether the steps, which have passed their proof, look into the rewards."""
+    return READS_REWARDS in _of_steps(_general(config, keep_early=True), True, 1).liberties
+
+
+def _first_forbidden(
+    config: Config,
+    steps: Config,
+    workers: int,
+    of_outcome: Callable[[Config], ForbiddenStep | None],
+    refused: Collection[str],
+) -> ForbiddenStep | None:
     threshold = wrong_threshold(config)
     # A step shows more than a threshold, but fewer nodes may not show it at all.
     if threshold is not None and config.nodes > MOST_NODES:
         return threshold
-    steps = _general(config, keep_early=with_buffer)
-    return wrong_outcome(config) or _of_steps(steps, True, workers)[1] or threshold
+    if (outcome := of_outcome(config)) is not None:
+        return outcome
+    size, forbidden, liberties = _of_steps(steps, True, workers)
+    taken = (_doubt(size, liberty) for liberty in liberties if liberty in refused)
+    return forbidden or threshold or next(taken, None)
 
 
 def forbidden_step_if_edited(config: Config, workers: int = 1) -> ForbiddenStep | None:
@@ -240,12 +297,41 @@ def _without_function(config: Config, name: str) -> ForbiddenStep:
 
 def wrong_outcome(config: Config) -> ForbiddenStep | None:
     """Return only the part of :func:`forbidden_step` that is about :mod:`.outcome`."""
-    return _of_outcome(replace(_general(config, keep_early=False), proofs=0))
+    return _of_outcome(_for_outcome(config), False)
+
+
+def has_other_outcome(config: Config) -> bool:
+    """Return whether the outcome is edited, and not proved to be the plurality or the median.
+
+    Raises:
+        ExhaustedError: the budget of the running search is used up.
+    """
+    proved = outcome_config(config)
+    if is_outcome_edited() and (proved is None or proved.nodes != config.nodes):
+        return True
+    return wrong_outcome(config) is not None
+
+
+def partial_outcome(config: Config) -> ForbiddenStep | None:
+    """Return an outcome that may not be total, whichever label wins; None if there is none.
+
+    Raises:
+        ExhaustedError: the budget of the running search is used up.
+    """
+    return _of_outcome(_for_outcome(config), True)
+
+
+def _for_outcome(config: Config) -> Config:
+    return replace(_general(config, keep_early=False), proofs=0)
+
+
+def _impurity(config: Config) -> ForbiddenStep | None:
+    return impure_function(_for_outcome(config)) if is_edited(config) else None
 
 
 def proved_config(config: Config, *, with_buffer: bool = True) -> Config:
     """Return the size at which the steps are proved on behalf of ``config``, which has passed."""
-    return _of_steps(_general(config, keep_early=with_buffer), True, 1)[0]
+    return _of_steps(_general(config, keep_early=with_buffer), True, 1).config
 
 
 def treats_samples_alone(config: Config) -> bool:
@@ -258,7 +344,8 @@ def treats_samples_alone(config: Config) -> bool:
         ExhaustedError: the budget of the running search is used up.
     """
     small = _general(_for_parts(config, _STAND_IN), keep_early=config.keep_early)
-    return _of_steps(small, False, 1)[1] is None
+    steps = _of_steps(small, False, 1)
+    return steps.forbidden is None and not steps.liberties
 
 
 def _general(config: Config, *, keep_early: bool) -> Config:
@@ -272,25 +359,24 @@ def _general(config: Config, *, keep_early: bool) -> Config:
 
 @until_edited
 @cache
-def _results() -> dict[tuple[Config, bool], tuple[Config, ForbiddenStep | None]]:
+def _results() -> dict[tuple[Config, bool], _Steps]:
     return {}
 
 
-def _of_steps(config: Config, agrees: bool, workers: int) -> tuple[Config, ForbiddenStep | None]:
-    """Return the largest size for which z3's work is enough, and what it has found there."""
+def _of_steps(config: Config, agrees: bool, workers: int) -> _Steps:
     if config.nodes > MOST_NODES:
         config = _at_most(config, _STAND_IN)
     for stronger in _stronger_configs(config):
         known = _results().get((stronger, agrees))
-        if known is not None and known[1] is None:
-            return _at_most(config, known[0].nodes), None
+        if known is not None and known.forbidden is None:
+            return known._replace(config=_at_most(config, known.config.nodes))
     if (config, agrees) not in _results():
         sizes = config, _at_most(config, _STAND_IN), smallest_config(config)
         for size in dict.fromkeys(sizes):
             found = _at_size(size, agrees, workers)
-            if found is None or found.reason != _OUT_OF_WORK:
+            if found.forbidden is None or found.forbidden.reason != _OUT_OF_WORK:
                 break
-        _results()[config, agrees] = size, found
+        _results()[config, agrees] = found
     return _results()[config, agrees]
 
 
@@ -320,36 +406,40 @@ def _kinds_of_steps(config: Config, agrees: bool) -> list[_Kind]:
     return [_StartKind(config, agrees), *quotes, *kinds]
 
 
-def _at_size(config: Config, agrees: bool, workers: int) -> ForbiddenStep | None:
+def _at_size(config: Config, agrees: bool, workers: int) -> _Steps:
     if config.keep_early and not hasattr(STEP_MODULE, RETRY):
-        return _without_function(config, RETRY)
+        return _Steps(config, _without_function(config, RETRY))
     stronger = [_kinds_of_steps(other, agrees) for other in _stronger_configs(config)]
     found = _all_of(_kinds_of_steps(config, agrees), workers, stronger)
     if isinstance(found, ForbiddenStep):
-        return found
+        return _Steps(config, found)
     if agrees and (missing := set(actions_of(config)) - found.actions):
         reason = f"never takes the action {min(missing)}, and neither does another node"
-        return ForbiddenStep(config, initial(config, 0), (), reason)
-    return None
+        return _Steps(config, ForbiddenStep(config, initial(config, 0), (), reason))
+    return _Steps(config, None, tuple(one for one in LIBERTIES if one in found.actions))
 
 
 @until_edited
 @cache
-def _of_outcome(config: Config) -> ForbiddenStep | None:
-    if is_edited(config) and (impure := impure_function(config)) is not None:
+def _of_outcome(config: Config, any_winner: bool) -> ForbiddenStep | None:
+    if (impure := _impurity(config)) is not None:
         return impure
-    if (proved := outcome_config(config)) is None:
+    if (proved := config if any_winner else outcome_config(config)) is None:
         return None
-    if not has_passed(("random votes", config)):
+    if not has_passed(tested := ("random votes", config, any_winner)):
         from poqi_checker.poqi_protocol.conformance.votes import in_random_votes  # As in _prove.
 
-        if (wrong := in_random_votes(config)) is not None:
+        demands = totality_obligations if any_winner else outcome_obligations
+        if (wrong := in_random_votes(config, demands)) is not None:
             return wrong
-        note_passes(("random votes", config))
+        note_passes(tested)
+    if proved.nodes > _MOST_VOTERS:
+        return _doubt(config, f"has an outcome that z3 follows only up to N={_MOST_VOTERS}")
     kinds = []
     for batch in range(LONGEST_BATCH + 1):
         at = smallest_config(config) if batch else proved
-        kinds += [_VoteKind(at, size, batch) for size in range(at.nodes - at.faults, at.nodes + 1)]
+        sizes = range(at.nodes - at.faults, at.nodes + 1)
+        kinds += [_VoteKind(at, size, batch, any_winner) for size in sizes]
     found = _all_of(kinds, 1)
     return found if isinstance(found, ForbiddenStep) else None
 
@@ -362,7 +452,7 @@ def _all_of(
     If another process has begun one of these proofs, wait for it.
     """
     # The cache finds functions by their names, in the modules that are loaded.
-    for module in ("first_state", "outcome", "quotes"):
+    for module in ("first_state", "quotes"):
         import_module(f"{__package__}.{module}")
 
     def recalled_together() -> Proved | None:
@@ -453,7 +543,8 @@ def _prove(kind: _Kind) -> Proved | ForbiddenStep:
         elif isinstance(kind, _StartKind):
             found = start.check_start(kind.config, kind.agrees, _WORK)
         else:
-            found = votes.in_all_votes(kind.config, kind.size, kind.batch, _WORK)
+            demands = totality_obligations if kind.any_winner else outcome_obligations
+            found = votes.in_all_votes(kind.config, kind.size, kind.batch, _WORK, demands)
     except OutOfWorkError:
         return _doubt(kind.config, _OUT_OF_WORK)
     if isinstance(found, Proved):

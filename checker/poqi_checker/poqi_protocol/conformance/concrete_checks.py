@@ -14,6 +14,7 @@ from poqi_core.messages.message_types import SignedPrediction
 from poqi_core.messages.prediction import Batch
 from poqi_core.messages.valid_evidence import is_quorum
 from poqi_core.node.state import initial
+from poqi_core.protocols.hardened import leader_of
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
 
 _LARGEST_LABEL = (1 << 31) - 1
@@ -47,7 +48,8 @@ def impure_function(config: Config) -> ForbiddenStep | None:
     shared = compute_outcome, initial, rules.leader, rules.next_sample, rules.support
     # A node with a lower limit on labels would refuse the evidence that its peers have decided.
     limit = function_in(inspect.getattr_static(rules, "largest_label"))
-    impurity = impurity_of((*shared, limit, SignedPrediction, Batch), [config])
+    leaders = [leader_of] if config.has_ballots else []
+    impurity = impurity_of((*shared, *leaders, limit, SignedPrediction, Batch), [config])
     if impurity is None:
         return None
     reason = cannot_be_followed(impurity.what, f" in {impurity.file}, line {impurity.line}")

@@ -4,7 +4,12 @@ A *move* is one call of the function that gives an event to the rules.  :mod:`.b
 :mod:`.retry_duties` are about the rest of ``step``.
 """
 
+from contextlib import suppress
+from typing import cast
+
+from poqi_checker.poqi_protocol.conformance.arbitrary import Arbitrary
 from poqi_checker.poqi_protocol.conformance.duties import first_missed
+from poqi_checker.poqi_protocol.conformance.examples import Examples, NoExampleError
 from poqi_checker.poqi_protocol.conformance.formulas import (
     Formulas,
     problem_in_words,
@@ -147,18 +152,33 @@ def check_moves(kind: StepKind, work: int) -> Proved | ForbiddenStep:
 
 
 def check_leaders(config: Config, work: int) -> Proved | ForbiddenStep:
-    """Prove that the leaders take turns in all samples and ballots.
+    """Prove that all nodes have the same leaders, who take turns in all samples and ballots.
 
     Raises:
         OutOfWorkError: z3 needs more than ``work``.
     """
     formulas = Formulas(config.nodes)
-    sample = fresh()
+    inputs = Arbitrary(formulas.executor)
+    try:
+        states = inputs.state(config), inputs.state(config)
+    except UnsupportedError as error:  # A class of the state is outside the subset.
+        reason = cannot_be_followed(str(error))
+        return ForbiddenStep(config, initial(config, 0), (), reason, is_confirmed=False)
     ballot = fresh()
-    named, is_stuck = formulas.obligations(of_leaders, formulas.any_config(config), sample, ballot)
-    model = Solver(formulas.given, work).model(or_(is_stuck, not_(and_(*named.values()))))
-    if model is None:
+    named, is_stuck = formulas.obligations(of_leaders, formulas.any_config(config), *states, ballot)
+    solver, goal = Solver(formulas.given, work), or_(is_stuck, not_(and_(*named.values())))
+    if (model := solver.model(goal)) is None:
         return Proved(formulas.executor.reads.names())
-    failure = first_missed(of_leaders(config, model[sample], model[ballot]))
+    examples = Examples(formulas.executor, inputs)
+    model = examples.small_model(solver, goal, [], lambda _: True) or model
+    failure = None
+    with suppress(NoExampleError):
+        state, other = (cast("NodeState", examples.real(one, model)) for one in states)
+        try:
+            failure = first_missed(of_leaders(config, state, other, model[ballot]))
+        except Exception as error:
+            failure = f"raises {type(error).__name__} ({error}) as it chooses a leader"
+        if failure is not None and formulas.executor.has_read_rewards:
+            failure += f", with the rewards {', '.join(map(str, state.rewards))}"
     reason = failure or problem_in_words(formulas.executor.problems, model)
     return ForbiddenStep(config, initial(config, 0), (), reason, failure is not None)

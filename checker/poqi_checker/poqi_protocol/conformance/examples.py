@@ -27,6 +27,7 @@ from poqi_checker.symbolic.values import (
     Vector,
     as_integer,
     is_number,
+    is_rewards,
     is_truth,
 )
 from poqi_core.messages.message_limits import MOST_INPUTS
@@ -108,6 +109,10 @@ class Examples:
             yield 0, eq(x.high, 0)
         elif isinstance(x, Vector):
             yield 0, le(self._executor.length(x), x.shape.known or _FEW)
+        elif is_rewards(x) and self._executor.has_read_rewards:
+            yield 0, eq(self._executor.denominator, 1)
+            for amount in map(self._executor.scaled, self._executor.fixed(x)):
+                yield from ((0, le(1, amount)), (2, le(amount, nodes)), (3, le(amount, 1)))
         elif isinstance(x, Expr) and not x.is_bool:
             yield from ((0, le(0, x)), (0, le(x, 9_999)), (0, le(x, 99)), (2, le(x, 3 * nodes)))
             for most in (2 * nodes, nodes, 3, 2):
@@ -145,11 +150,20 @@ class Examples:
             return tuple(self.real(slot.item, model) for slot in x.slots if model[slot.there])
         if isinstance(x, Vector):
             return self._real_tuple(x, model)
+        if is_rewards(x):
+            return self._real_rewards(x, model)
         if isinstance(x, Opaque):
             return self._value_of(self._inputs.opaque_types[x.name])
         if is_truth(x):
             return bool(model[x])
         return model[as_integer(x)] if is_number(x) else x
+
+    def _real_rewards(self, x: Opaque, model: Assignment) -> tuple[Fraction, ...]:
+        executor = self._executor
+        if not executor.has_read_rewards:
+            return (Fraction(1),) * executor.width
+        amounts = map(executor.scaled, executor.fixed(x))
+        return tuple(Fraction(model[amount], model[executor.denominator]) for amount in amounts)
 
     def _real_tuple(self, x: Vector, model: Assignment) -> tuple[object, ...]:
         length = model[self._executor.length(x)]

@@ -5,8 +5,11 @@ from typing import NamedTuple
 from poqi_checker.poqi_protocol.conformance.check import (
     LONGEST_BATCH,
     MOST_NODES,
+    has_other_outcome,
     outcome_config,
+    partial_outcome,
     proved_config,
+    read_rewards,
     retry_config,
     smallest_config,
 )
@@ -40,7 +43,9 @@ def step_in_words(step: ForbiddenStep) -> str:
         f"  {number}. {delivery_in_words(Delivery(start.node, event), run)}"
         for number, event in enumerate(step.events, 1)
     ]
-    if start == initial(config, start.node, start.view, start.sample):
+    if len(set(start.rewards)) > 1:
+        does += f", with the rewards {', '.join(map(str, start.rewards))}"
+    if start == initial(config, start.node, start.view, start.sample, start.rewards):
         return "\n".join(
             [f"{does}, in the last of these steps from sample {start.sample}:", *events]
         )
@@ -51,13 +56,19 @@ def step_in_words(step: ForbiddenStep) -> str:
 def proved_of_the_code(config: Config) -> str:
     """Say what the conformance check has proved on behalf of ``config``, for which N."""
     steps = proved_config(config)
-    outcome = outcome_config(config)
+    is_other = has_other_outcome(config)
+    outcome = None if is_other else outcome_config(config)
     rounds = "ballots" if config.has_ballots else "rounds"
     is_same = outcome is not None and outcome.nodes == steps.nodes
     what = "every step and outcome" if is_same else "every step"
     proved = f"{what} at N={steps.nodes}, for all {rounds}, samples and labels, and any buffer"
     if outcome is not None and not is_same:
         proved += f"; every outcome at N={outcome.nodes}"
+    if is_other:
+        is_total = partial_outcome(config) is None
+        if not is_total and read_rewards(config):
+            proved += ", as long as each node has a reward"
+        proved += f"; that the edited outcome is pure{' and ends every sample' * is_total}"
     small = smallest_config(steps)
     at_small = []
     if retry_config(steps).nodes < steps.nodes:
@@ -92,7 +103,7 @@ def is_proved_at_its_size(config: Config) -> bool:
 
 def only_tested_of_the_code(config: Config) -> Premise:
     """Return what the conformance check leaves to tests."""
-    outcome = outcome_config(config)
+    outcome = None if has_other_outcome(config) else outcome_config(config)
     parts = []
     if not is_proved_at_its_size(config):
         parts += ["handle messages", "count quorums"]

@@ -24,6 +24,7 @@ from poqi_core.messages.message_types import (
 from poqi_core.messages.prediction import ABSTAINS, Batch, LabelOrBatch, Prediction, Softmax
 from poqi_core.messages.quoted_signatures import Statement, quoted
 from poqi_core.node.state import Answered, BallotLog, BroadcastLog, NodeState
+from poqi_core.protocols.hardened import leader_of
 
 Item = TypeVar("Item")
 
@@ -247,8 +248,8 @@ def _of_ballots(signatures: Signatures, state: NodeState) -> Obligations:
     sample = state.sample
     log = state.ballots
     yield "has a ballot that does not exist", log.ballot >= 0
-    leads = config.leader(sample, log.ballot) == me
-    yield "collects predictions without being the leader", leads or not log.collected
+    may_collect = not log.collected or leader_of(config, state, log.ballot) == me
+    yield "collects predictions without being the leader", may_collect
     yield "stores an invalid lock", signatures.is_lock(log.lock, sample, last_prepared(log))
     for change in log.changes:
         is_sent = change.sample == sample and signatures.has(report_of(change))

@@ -97,7 +97,7 @@ class Proved(NamedTuple):
 
     Attributes:
         reads: the code on which the proof depends; None if it cannot be named for the cache.
-        actions: some actions that the steps can take.
+        actions: some actions that the steps can take, and all their :mod:`.liberties`.
     """
 
     reads: ReadSet | None

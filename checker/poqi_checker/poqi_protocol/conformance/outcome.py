@@ -3,7 +3,10 @@
 The results depend only on how often each label occurs, except that any tied label may win, or none.
 Validity, unanimity and ``poqi certify`` rest on that.  It is said of the plurality and the median;
 the paper's views (``outcome=vote``) depend on the order of the nodes, and are searched instead.
-The inputs of a batch are decided one after the other.  The executor reads this module.
+The inputs of a batch are decided one after the other.
+
+An edited outcome may let another label win.  It is *total* if it still ends every sample, raises
+nothing, and leaves each node a reward.  The executor reads this module.
 """
 
 from collections.abc import Iterator, Sequence
@@ -91,10 +94,29 @@ def outcome_obligations(
     yield "loses the reward of a node", len(outcome.rewards) == config.nodes and are_fractions
 
 
+def totality_obligations(
+    config: Config, view: int, rewards: tuple[Fraction, ...], sample: int, evidence: Evidence
+) -> Obligations:
+    """Call ``compute_outcome``, and yield what it must meet whichever label it lets win."""
+    outcome = compute_outcome(config, view, rewards, sample, evidence)
+    are_facts = all(isinstance(fact, Fact) for fact in outcome.facts)
+    is_view = isinstance(outcome.view, int) and outcome.view >= 0
+    yield "reports something else than facts and a view", are_facts and is_view
+    are_fractions = all(_is_fraction(reward) for reward in outcome.rewards)
+    yield "loses the reward of a node", len(outcome.rewards) == config.nodes and are_fractions
+    ended = [fact.sample for fact in outcome.facts if _ends_sample(fact)]
+    inputs = [sample + number for number in range(len(_labels_in(evidence[0].label)))]
+    yield "does not end each sample exactly once", ended == inputs
+
+
+def _ends_sample(fact: Fact) -> bool:
+    return isinstance(fact, Decided) or (isinstance(fact, Undecided) and fact.agreed)
+
+
 def _labels_in(answer: LabelOrBatch) -> tuple[Label, ...]:
     return answer.labels if isinstance(answer, Batch) else (answer,)
 
 
 def _is_fraction(reward: Fraction) -> bool:
-    """Return True, or else raise: nothing but a fraction has a denominator for the executor."""
-    return isinstance(reward.denominator, int)
+    """Return whether ``reward`` is rational; for the executor, only that has a denominator."""
+    return isinstance(getattr(reward, "denominator", None), int)

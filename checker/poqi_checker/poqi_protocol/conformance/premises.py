@@ -28,7 +28,13 @@ a state or message.  A *move* is one call of the rules, with a new event or one 
 
 ``compute_outcome``
     Assumed: it is a function of its arguments, the same at all nodes, and does not raise.
-    Discharged by: ``concrete_checks.impure_function``, ``outcome.outcome_obligations``.
+    Discharged by: ``concrete_checks.impure_function``, ``outcome.outcome_obligations``,
+    ``outcome.totality_obligations``; or else the caller runs it within the bounds of its question.
+
+``rewards``
+    Assumed: a state and an outcome have a fraction for each node.
+    Discharged by: ``first_state.of_first_state``, and as for the outcome; ``check.read_rewards``
+    tells the caller whether the steps depend on it.
 
 ``Fraction``
     Assumed: it is a function of two integers.
@@ -36,7 +42,8 @@ a state or message.  A *move* is one call of the rules, with a new event or one 
 
 ``leader``
     Assumed: all nodes have the same leaders, next samples, limit on labels and first rewards.
-    Discharged by: ``concrete_checks.impure_function``, ``first_state.of_first_state``.
+    Discharged by: ``concrete_checks.impure_function``, ``first_state.of_first_state``,
+    ``summaries.of_leaders``.
 
 ``retry``, ``tuple``
     Assumed: ``step`` ends with its retries, and returns what they leave.

@@ -30,6 +30,7 @@ from poqi_core.messages.message_types import (
     author,
 )
 from poqi_core.node.state import BallotLog, NodeState, initial
+from poqi_core.protocols.hardened import leader_of
 from poqi_core.protocols.running_timers import round_end, time_out
 from poqi_core.step import step
 
@@ -49,7 +50,7 @@ def usual(config: Config, state: NodeState) -> Obligations:
         "another own change",
         [change for change in log.changes if change.node == me] == own[:has_own],
     )
-    leads = config.leader(state.sample, log.ballot) == me
+    leads = leader_of(config, state, log.ballot) == me
     if (votes := log.candidate) is not None:
         is_locked = ballot_of(log.lock) == log.ballot
         yield (
@@ -67,14 +68,14 @@ def usual(config: Config, state: NodeState) -> Obligations:
         signed = SignedPrediction(me, state.sample, answer_of(state.prediction))
         yield "no own prediction", signed in (*log.collected, *state.broadcast.accepted)
     if log.lock is not None:
-        yield "a lock on its own proposal", config.leader(state.sample, log.lock.ballot) != me
+        yield "a lock on its own proposal", leader_of(config, state, log.lock.ballot) != me
 
 
 def as_run(found: ForbiddenStep, agrees: bool) -> ForbiddenStep:
     """Return a step that misses an obligation in a run from an initial state, or else ``found``."""
     config = replace(found.config, keep_early=False)
     aim = found.start
-    state = start = initial(config, aim.node, aim.view, aim.sample)
+    state = start = initial(config, aim.node, aim.view, aim.sample, aim.rewards)
     run: list[Event] = []
     for event in (*_events_towards(config, aim), *found.events):
         if (failure := failure_of(config, state, event, agrees)) is not None:
@@ -103,7 +104,7 @@ def _events_towards(config: Config, aim: NodeState) -> Iterator[Event]:
     def prepare(ballot: int, evidence: Evidence, signers: int) -> Iterator[Event]:
         yield from enter(ballot)
         yield from received(
-            [Proposal(config.leader(sample, ballot), sample, ballot, evidence, None)]
+            [Proposal(leader_of(config, aim, ballot), sample, ballot, evidence, None)]
         )
         voters = members(config, signers)
         yield from received(EvidencePrepare(node, sample, ballot, evidence) for node in voters)

@@ -13,6 +13,7 @@ from typing import cast
 from poqi_checker.poqi_protocol.conformance.examples import Examples, NoExampleError
 from poqi_checker.poqi_protocol.conformance.formulas import problem_in_words
 from poqi_checker.poqi_protocol.conformance.kinds import Proved, StepKind
+from poqi_checker.poqi_protocol.conformance.liberties import READS_REWARDS, liberties_avoided
 from poqi_checker.poqi_protocol.conformance.obligations import actions_avoided, failure_of
 from poqi_checker.poqi_protocol.conformance.reach_step import as_run, usual
 from poqi_checker.poqi_protocol.conformance.steps import StepFormula
@@ -20,7 +21,7 @@ from poqi_checker.poqi_protocol.results.verdicts import ForbiddenStep
 from poqi_checker.symbolic.remedies import cannot_be_followed
 from poqi_checker.symbolic.solver import Assignment, OutOfWorkError, Solver
 from poqi_checker.symbolic.terms import Bool, and_, le, not_, or_
-from poqi_checker.symbolic.values import Vector
+from poqi_checker.symbolic.values import Value, Vector
 from poqi_common.garbage import collector_paused
 from poqi_common.source import UnsupportedError
 from poqi_core.config import Config
@@ -45,7 +46,7 @@ def check(kind: StepKind, work: int) -> Proved | ForbiddenStep:
         return ForbiddenStep(kind.config, initial(kind.config, 0), (), reason, is_confirmed=False)
     taken, is_stuck = formula.transition()
     goals = formula.goals(taken, is_stuck)
-    if or_(*goals) is False:
+    if or_(*goals) is False and not formula.executor.has_read_rewards:
         return Proved(formula.executor.reads.names())
     solver = Solver(formula.premises(), work)
     if (model := solver.model(or_(*goals))) is not None:
@@ -56,7 +57,20 @@ def check(kind: StepKind, work: int) -> Proved | ForbiddenStep:
     if not kind.is_retry and not kind.is_slow:
         avoided = formula.obligations(actions_avoided, formula.signatures, taken)[0]
         actions = [action for action, never in avoided.items() if solver.model(not_(never))]
+    actions += _find_liberties(formula, solver, taken)
     return Proved(formula.executor.reads.names(), frozenset(actions))
+
+
+def _find_liberties(formula: StepFormula, solver: Solver, taken: Value) -> list[str]:
+    """Return the liberties that the proved steps of ``formula`` may take."""
+    found = []
+    if taken is not None:
+        avoided, is_unclear = formula.obligations(liberties_avoided, formula.signatures, taken)
+        for liberty, never in avoided.items():
+            goal = and_(formula.is_taken, or_(is_unclear, not_(never)))
+            if goal is not False and solver.model(goal) is not None:
+                found.append(liberty)
+    return [*found, READS_REWARDS] if formula.executor.has_read_rewards else found
 
 
 def _missed_obligation(

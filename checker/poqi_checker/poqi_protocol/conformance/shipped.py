@@ -4,10 +4,12 @@
 certificate needs no proof of its own: ``tests/checker/proofs/test_shipped_rules.py`` makes that.
 """
 
+import sys
 from dataclasses import replace
 from fnmatch import fnmatchcase
 from functools import cache
 from importlib import import_module
+from inspect import getmembers, isfunction
 from operator import attrgetter
 from types import FunctionType
 
@@ -52,6 +54,9 @@ says what N, f, the support or a signature is, or is executed only on short batc
 is an edit of its file as well, so ``*`` admits none.
 """
 
+_OF_STEPS_ALONE = "protocols/hardened.py", "protocols/broadcast.py"
+"""The files in which no shipped function names the rewards."""
+
 
 def find_unlisted_edit(config: Config) -> str | None:
     """Return an edit after which the proofs make no certificate, even if they pass; or None."""
@@ -93,6 +98,30 @@ def is_outcome_edited() -> bool:
         return False
     places = _places_of_outcome()
     return places is None or not places.isdisjoint(edits)
+
+
+def has_edited_outcome(config: Config) -> bool:
+    """Return whether the protocol of ``config`` has an outcome that :func:`is_outcome_edited`."""
+    return config.uses_evidence and is_outcome_edited()
+
+
+def mentions_rewards(config: Config) -> bool:
+    """Return whether an edited function outside the outcome names the rewards.
+
+    That is a guess from its code, which only decides whether further runs are played.
+    """
+    edits = edited_rules(config.readings.agree_on)
+    of_outcome = _places_of_outcome() or frozenset()
+    for file in {edit.partition(":")[0] for edit in edits}:
+        home = f"poqi_core.{file.removesuffix('.py').replace('/', '.')}"
+        for name, member in getmembers(sys.modules.get(home), isfunction):
+            if member.__module__ != home and member.__module__.startswith("poqi_core."):
+                continue  # It is only imported here.
+            place, codes = f"{file}:{name}", (member.__code__, *nested_code(member.__code__))
+            is_step = place not in of_outcome and (place in edits or file in _OF_STEPS_ALONE)
+            if is_step and any({"reward", "rewards"} & {*code.co_names} for code in codes):
+                return True
+    return False
 
 
 @until_edited

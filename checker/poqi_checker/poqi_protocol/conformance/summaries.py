@@ -60,6 +60,7 @@ from poqi_core.messages.prediction import LabelOrBatch
 from poqi_core.node.node_in_step import Node
 from poqi_core.node.reasons_to_ignore import Reason
 from poqi_core.node.state import NodeState, awaited_sample
+from poqi_core.protocols.hardened import leader_of
 from poqi_core.protocols.protocol_choice import protocol_of
 from poqi_core.protocols.running_timers import collection_timer, time_out
 
@@ -188,7 +189,7 @@ def state_summary(config: Config, state: NodeState) -> StateSummary:
         sample=state.sample,
         has_input=state.prediction is not None,
         ballot=log.ballot,
-        leader=config.leader(state.sample, log.ballot),
+        leader=leader_of(config, state, log.ballot),
         begun=not getattr(time_out(config, state), "again", False),
         prepared=votes is not None,
         evidence=() if votes is None else votes.evidence,
@@ -318,7 +319,7 @@ def _move_of(config: Config, taken: Transition, waits: bool) -> RuleMove:
         restarts=timers != (collection_timer(config, after), time_out(config, after)),
         decides=len(taken.settled) > 0,
         has_proof=_age(before.proofs, got.sample) != NONE,
-        leads_next=config.leader(before.sample, before.ballots.ballot + 1) == before.node,
+        leads_next=leader_of(config, before, before.ballots.ballot + 1) == before.node,
     )
 
 
@@ -379,10 +380,18 @@ def _of_stand_in(taken: Transition, waits: bool) -> Duties:
         yield Duty("let no message of another protocol wait", is_buffer_same and not waits)
 
 
-def of_leaders(config: Config, sample: int, ballot: int) -> Duties:
-    """Yield the duty of the leaders of the f+1 ballots from ``ballot`` on."""
-    if 0 <= sample < SAMPLES and 0 <= ballot < BALLOTS:
-        leaders = [config.leader(sample, ballot + more) for more in range(config.faults + 1)]
+def of_leaders(config: Config, state: NodeState, other: NodeState, ballot: int) -> Duties:
+    """Yield the duties of the leaders of the f+1 ballots from ``ballot`` on.
+
+    ``other`` is any further state.  Nodes in one sample have the same view and rewards, as these
+    follow from the evidence; all else may differ between them, and from one move to the next.
+    """
+    are_nodes = 0 <= state.node < config.nodes and 0 <= other.node < config.nodes
+    if are_nodes and 0 <= state.sample < SAMPLES and 0 <= ballot < BALLOTS:
+        leaders = [leader_of(config, state, ballot + more) for more in range(config.faults + 1)]
+        peer = other._replace(sample=state.sample, view=state.view, rewards=state.rewards)
+        is_shared = leader_of(config, peer, ballot) == leaders[0]
+        yield Duty("choose the leader only by sample, ballot, view and rewards", is_shared)
         turns = tuple([LeaderTurn(node, node in leaders) for node in range(config.nodes)])
         yield from duties.of_turns(Rotation(turns, config.faults))
 

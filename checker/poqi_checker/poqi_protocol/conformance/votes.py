@@ -1,12 +1,14 @@
 """Prove the obligations of :mod:`.outcome` for all votes of some size, or test them at random."""
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from fractions import Fraction
 from itertools import pairwise
 from random import Random
+from typing import TypeAlias
 
 from poqi_checker.budget import check_budget
 from poqi_checker.poqi_protocol.conformance.formulas import Formulas, problem_in_words, reward
+from poqi_checker.poqi_protocol.conformance.invariant import Obligations
 from poqi_checker.poqi_protocol.conformance.kinds import Proved
 from poqi_checker.poqi_protocol.conformance.obligations import first_failure
 from poqi_checker.poqi_protocol.conformance.outcome import outcome_obligations
@@ -16,7 +18,7 @@ from poqi_checker.symbolic.terms import Int, and_, eq, fresh, le, lt, natural, n
 from poqi_checker.symbolic.values import Struct, Value, tuple_of
 from poqi_common.garbage import collector_paused
 from poqi_core.config import Config
-from poqi_core.messages.message_types import SignedPrediction
+from poqi_core.messages.message_types import Evidence, SignedPrediction
 from poqi_core.messages.prediction import ABSTAINS, Batch
 from poqi_core.node.state import initial
 from poqi_traces.text.words import evidence_letters
@@ -25,8 +27,12 @@ _TRIALS = 1_000
 """The number of random votes; a tenth of them are about batches."""
 _LONGEST_RANDOM_BATCH = 12
 
+Demands: TypeAlias = Callable[[Config, int, tuple[Fraction, ...], int, Evidence], Obligations]
+"""One of the lists of obligations in :mod:`.outcome`."""
+
 
 def _tried(
+    demands: Demands,
     config: Config,
     view: int,
     rewards: tuple[Fraction, ...],
@@ -40,7 +46,7 @@ def _tried(
         answer = own[0] if digest is None else Batch(digest, tuple(own))
         evidence.append(SignedPrediction(node, sample, answer))
     try:
-        failure = first_failure(outcome_obligations(config, view, rewards, sample, tuple(evidence)))
+        failure = first_failure(demands(config, view, rewards, sample, tuple(evidence)))
     except Exception as error:
         failure = f"raises {type(error).__name__} ({error})"
     if failure is None:
@@ -54,7 +60,7 @@ def _tried(
     return ForbiddenStep(config, initial(config, 0, view, sample, rewards), (), reason)
 
 
-def in_random_votes(config: Config) -> ForbiddenStep | None:
+def in_random_votes(config: Config, demands: Demands = outcome_obligations) -> ForbiddenStep | None:
     """Return an outcome that misses an obligation, if one of a thousand random votes has it."""
     random = Random(0)
     nodes = range(config.nodes)
@@ -73,13 +79,15 @@ def in_random_votes(config: Config) -> ForbiddenStep | None:
         rewards = tuple(Fraction(random.randint(1, most), parts) for _ in nodes)
         view = random.randrange(2 * config.nodes)
         sample = random.randrange(3)
-        if found := _tried(config, view, rewards, sample, labels, digest):
+        if found := _tried(demands, config, view, rewards, sample, labels, digest):
             return found
     return None
 
 
 @collector_paused()
-def in_all_votes(config: Config, size: int, batch: int, work: int) -> Proved | ForbiddenStep:
+def in_all_votes(
+    config: Config, size: int, batch: int, work: int, demands: Demands = outcome_obligations
+) -> Proved | ForbiddenStep:
     """Prove the outcome of ``size`` predictions, or return one that may miss an obligation.
 
     The predictions are batches of ``batch`` inputs, or single labels if that is 0.
@@ -123,7 +131,7 @@ def in_all_votes(config: Config, size: int, batch: int, work: int) -> Proved | F
     premises += [lt(0, denominator) for denominator in denominators]
 
     arguments = any_config, view, tuple_of(rewards), sample, tuple_of(evidence)
-    named, is_stuck = formulas.obligations(outcome_obligations, *arguments)
+    named, is_stuck = formulas.obligations(demands, *arguments)
     goal = or_(is_stuck, not_(and_(*named.values())))
     solver = Solver(and_(*premises), work)
     if solver.model(goal) is None:
@@ -140,6 +148,8 @@ def in_all_votes(config: Config, size: int, batch: int, work: int) -> Proved | F
     for node, own in zip(nodes, labels, strict=True):
         real_labels[model[node]] = [model[label] for label in own]
     real_digest = model[digest] if batch else None
-    found = _tried(config, model[view], real_rewards, model[sample], real_labels, real_digest)
+    found = _tried(
+        demands, config, model[view], real_rewards, model[sample], real_labels, real_digest
+    )
     why = problem_in_words(executor.problems, model)
     return found or ForbiddenStep(config, initial(config, 0), (), why, is_confirmed=False)
