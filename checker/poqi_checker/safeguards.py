@@ -30,6 +30,7 @@ class Safeguards(NamedTuple):
         tests_holds: a ``holds`` gets a cross-check, further tests, and a list of unreached lines.
         has_other_timers: ``timers()`` is edited, so what knows only the shipped ones steps aside.
         has_other_validation: whether a message is well-formed may depend on the node's state.
+        reads_rewards: the proof has found that steps read the rewards, so no outcome may lose one.
     """
 
     are_rules_edited: bool = False
@@ -40,6 +41,7 @@ class Safeguards(NamedTuple):
     tests_holds: bool = False
     has_other_timers: bool = False
     has_other_validation: bool = False
+    reads_rewards: bool = False
 
     @classmethod
     def of(cls, config: Config) -> Self:

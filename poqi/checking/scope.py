@@ -58,7 +58,7 @@ class Scope:
     @property
     def assumes_agreement(self) -> bool:
         """True if a verdict uses the proof of agreement with more nodes than the code is proved."""
-        uses_proof = CheckMethod.PROOF in self.answer.methods
+        uses_proof = bool({CheckMethod.PROOF, CheckMethod.OUTCOMES} & self.answer.methods)
         return uses_proof and not is_proved_at_its_size(self.question.config)
 
     @property

@@ -6,14 +6,12 @@ from typing import NamedTuple
 
 from poqi_common.arguments import spell_argument
 from poqi_common.terminal import columns, wrapped
-from poqi_common.words import joined
+from poqi_common.words import counted, joined
 
 WIDTH = 80
 """The columns for the line of a property; a wider terminal gets the same table."""
 
 _VERDICTS = "violated", "holds", "vacuous", "undetermined", "not checked"
-
-_ONE, _TWO = "1 sample", "2 samples"
 
 _TERMS = {
     "vacuous": "holds trivially",
@@ -29,7 +27,7 @@ class Row(NamedTuple):
         verdict: its word, such as ``holds`` or ``not checked``.
         details: the method with its states, and then what is left out if the line is full.
         reason: what explains the verdict; it stands below the table if the line is full.
-        fails_with_two_samples: True if a random run beyond the bounds violates the property.
+        failing_samples: the samples of a random run beyond the bounds that violates it; else 0.
         bound: what follows the verdict's word, such as ``for 1 sample``.
     """
 
@@ -37,7 +35,7 @@ class Row(NamedTuple):
     verdict: str
     details: Sequence[str] = ()
     reason: str = ""
-    fails_with_two_samples: bool = False
+    failing_samples: int = 0
     bound: str = ""
 
     @property
@@ -59,6 +57,7 @@ class VerdictTable(NamedTuple):
         status: the exit status, if it rests on the one group; else None.
         order: the lines on the network ``ordered``; empty for any other.
         ending: the lines after the sum: how to check without the premises that are only tested.
+        samples: those of the last group.
     """
 
     protocol: str
@@ -70,6 +69,7 @@ class VerdictTable(NamedTuple):
     status: int | None = None
     order: Sequence[str] = ()
     ending: Sequence[str] = ()
+    samples: int = 1
 
     @property
     def rows(self) -> list[Row]:
@@ -87,8 +87,8 @@ def format_table(table: VerdictTable) -> str:
     words = max(len(row.verdict) for row in table.rows)
     explained: dict[str, list[str]] = defaultdict(list)
     for bounds, rows in table.groups:
-        has_two_columns = any(row.fails_with_two_samples for row in rows)
-        width = WIDTH - len(f"  {_TWO}") if has_two_columns else WIDTH
+        second_head = _name_failing_samples(rows)
+        width = WIDTH - len(f"  {second_head}") if second_head else WIDTH
         verdicts = max([words, *(len(row.bounded_verdict) for row in rows)])
         group = []
         for row in rows:
@@ -102,8 +102,9 @@ def format_table(table: VerdictTable) -> str:
                 reason = ""
             group.append((line + reason).rstrip())
         heading = [] if has_title else [bounds]
-        if has_two_columns:
-            lines += ["", *_add_second_column(rows, heading, group, names + 2)]
+        if second_head:
+            first_head = " " * (names + 2) + counted(table.samples, "sample")
+            lines += ["", *_add_second_column(rows, heading, group, first_head)]
         else:
             lines += ["", *heading, *group]
     lines.append("")
@@ -113,21 +114,30 @@ def format_table(table: VerdictTable) -> str:
     return "\n".join(part for line in lines for part in wrapped(line, columns()))
 
 
+def _name_failing_samples(rows: Sequence[Row]) -> str:
+    """Return the head of the column for the violations beyond the bounds; empty without any."""
+    numbers = {row.failing_samples for row in rows} - {0}
+    return "more samples" if len(numbers) > 1 else "".join(counted(n, "sample") for n in numbers)
+
+
 def _add_second_column(
-    rows: Sequence[Row], heading: Sequence[str], lines: Sequence[str], indent: int
+    rows: Sequence[Row], heading: Sequence[str], lines: Sequence[str], first_head: str
 ) -> list[str]:
-    """Return the ``lines`` for one sample under a head, with the verdicts for two at their ends."""
+    """Return the ``lines`` under a head, with the verdicts for more samples at their ends."""
     # Bounds name their sample, so they are the first column's head if they fit that column.
     if heading and len(heading[0]) <= max(map(len, lines)):
         heading, lines = [], [*heading, *lines]
     else:
-        lines = [" " * indent + _ONE, *lines]
+        lines = [first_head, *lines]
     width = max(map(len, lines)) + 2
     violated = "violated  random run"
     if width + len(violated) > WIDTH:  # The table's last line names that method too.
         violated = "violated"
     # Random runs cannot show that a property holds, so the other cells stay empty.
-    cells = [_TWO, *(violated if row.fails_with_two_samples else "" for row in rows)]
+    cells = [
+        _name_failing_samples(rows),
+        *(violated if row.failing_samples else "" for row in rows),
+    ]
     joint = (f"{line:<{width}}{cell}".rstrip() for line, cell in zip(lines, cells, strict=True))
     return [*heading, *joint]
 
@@ -147,16 +157,22 @@ def _add_details(start: str, details: Sequence[str], width: int) -> str:
     return start + "".join(details[:1])
 
 
+def _describe_failing(rows: Sequence[Row], samples: int) -> str:
+    failing = [row.name for row in rows if row.failing_samples == samples]
+    runs = "a random run violates" if len(failing) == 1 else "random runs violate"
+    bound = spell_argument("samples", samples) if samples == 2 else counted(samples, "sample")
+    return f"With {bound}, {runs} {joined(failing)}."
+
+
 def _sum_up(table: VerdictTable) -> Iterator[str]:
     """Yield the number of each verdict as the last line, with the pointer in it or before it."""
     counts = Counter(row.verdict for row in table.rows)
     words = {"holds": "hold"} if counts["holds"] > 1 else {}
     total = ", ".join(f"{counts[one]} {words.get(one, one)}" for one in _VERDICTS if counts[one])
-    if failing := [row.name for row in table.rows if row.fails_with_two_samples]:
+    if numbers := sorted({row.failing_samples for row in table.rows} - {0}):
         if table.status is not None:
-            total = f"With {_ONE}, {total} (status {table.status})"
-        runs = "a random run violates" if len(failing) == 1 else "random runs violate"
-        beyond = f"With {spell_argument('samples', 2)}, {runs} {joined(failing)}."
+            total = f"With {counted(table.samples, 'sample')}, {total} (status {table.status})"
+        beyond = " ".join(_describe_failing(table.rows, samples) for samples in numbers)
         # The second sentence begins a line, unless it needs two lines anyway.
         is_apart = len(beyond) <= columns() < len(f"{total}. {beyond}")
         parts = [f"{total}.", beyond] if is_apart else [f"{total}. {beyond}"]

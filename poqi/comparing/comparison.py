@@ -257,8 +257,8 @@ def _summary(result: JsonResult) -> str:
 
 def _word_verdict(result: JsonResult) -> str:
     """Return the verdict as ``poqi check`` words it; custom protocols have no such field."""
-    if result.get("violated_with_two_samples"):  # Without the bounds, both verdicts fit one line.
-        return f"{read_verdict(result)}; 2 samples: violated"
+    if samples := _failing_samples(result):  # Without the bounds, both verdicts fit one line.
+        return f"{read_verdict(result)}; {samples} samples: violated"
     if "summary" in result:
         return str(result["summary"])
     steps = result.get("steps")
@@ -267,13 +267,20 @@ def _word_verdict(result: JsonResult) -> str:
     )
 
 
+def _failing_samples(result: JsonResult) -> object:
+    """Return the samples of a random run that violates the property beyond the bounds; else 0."""
+    if isinstance(beyond := result.get("violated_with_more_samples"), dict):
+        return beyond["samples"]
+    return 2 if result.get("violated_with_two_samples") else 0
+
+
 def _is_checked_holds(result: JsonResult) -> bool:
     return result["verdict"] == "holds" and result.get("engine") != "assumed"
 
 
 def _says_nothing(four: JsonReport, name: str, before: JsonResult, after: JsonResult) -> bool:
     """Return whether a row only repeats one of the four properties, and holds on both sides."""
-    if after.get("violated_with_two_samples") and name not in _violated(four):
+    if _failing_samples(after) and name not in _violated(four):
         return False
     is_same = read_verdict(before) == read_verdict(after)
     return name in OF_THE_PAPER and is_same and after["verdict"] == "holds"

@@ -41,7 +41,9 @@ OPEN = {
 
 @pytest.mark.parametrize("question", VACUOUS.values(), ids=VACUOUS)
 def test_it_needs_no_proof_and_claims_none(question, monkeypatch) -> None:
-    monkeypatch.setattr(proof, "forbidden_step", lambda *_: pytest.fail("a proof was begun"))
+    monkeypatch.setattr(
+        proof, "step_against_agreement", lambda *_: pytest.fail("a proof was begun")
+    )
     scope = Scope("hardened", question, answer(question))
     (result,) = scope.answer.results
     assert (bool(result), result.summary, result.bounds) == (True, "vacuous", "")

@@ -34,7 +34,8 @@ def code(monkeypatch) -> SimpleNamespace:
         return replace(config, nodes=min(config.nodes, code.most))
 
     for module in proof, termination:
-        monkeypatch.setattr(module, "forbidden_step", lambda *_: code.step)
+        monkeypatch.setattr(module, "step_against_agreement", lambda *_: code.step)
+        monkeypatch.setattr(module, "has_other_outcome", lambda _: False)
         monkeypatch.setattr(module, "proved_config", proved_config)
         monkeypatch.setattr(module, "holding_by_counts", by_counts)
     monkeypatch.setattr(termination, "missed_duty", lambda *_: code.duty)
@@ -59,7 +60,7 @@ def test_the_code_is_first_checked_for_the_next_question_whose_failure_does_not_
         checked.append(config.proofs)
         return STEP if config.proofs else None
 
-    monkeypatch.setattr(proof, "forbidden_step", forbidden_step)
+    monkeypatch.setattr(proof, "step_against_agreement", forbidden_step)
     answer, _ = by_proof(later_proofs=1)
     assert (checked[:2], verdicts(answer.found)) == ([1, 0], "holds holds")
 

@@ -59,10 +59,11 @@ def forget_edits_of_other_tests() -> None:
 @pytest.fixture(autouse=True)
 def conforming_rules(monkeypatch) -> None:
     for module in proof, termination:
-        monkeypatch.setattr(module, "forbidden_step", lambda *_: None)
+        monkeypatch.setattr(module, "step_against_agreement", lambda *_: None)
         monkeypatch.setattr(module, "proved_config", lambda config: config)
     monkeypatch.setattr(termination, "missed_duty", lambda *_: None)
-    monkeypatch.setattr(counts, "wrong_outcome", lambda config: None)
+    for module in proof, termination, counts:
+        monkeypatch.setattr(module, "has_other_outcome", lambda config: False)
     monkeypatch.setattr(engine, "treats_samples_alone", lambda config: True)
     monkeypatch.setattr(Effort, "usual_runs", 1)
     monkeypatch.setattr(all_cases, "_RANDOM_RUNS", 20)
@@ -249,7 +250,7 @@ def refute_every_proof(monkeypatch) -> None:
     def step(config, workers):
         return ForbiddenStep(config, initial(config, 0), (), "errs", is_confirmed=False)
 
-    monkeypatch.setattr(proof, "forbidden_step", step)
+    monkeypatch.setattr(proof, "step_against_agreement", step)
 
 
 @pytest.mark.slow  # Runs a search.

@@ -29,7 +29,7 @@ def _without_own_runs(monkeypatch) -> None:
     monkeypatch.setattr(termination, "missed_duty", lambda *_: None)
     monkeypatch.setattr(engine, "treats_samples_alone", lambda *_: True)
     for module in proof, termination:
-        monkeypatch.setattr(module, "forbidden_step", lambda *_: None)
+        monkeypatch.setattr(module, "step_against_agreement", lambda *_: None)
         monkeypatch.setattr(module, "proved_config", lambda config: config)
 
 

@@ -220,7 +220,7 @@ def test_the_runs_judge_what_honest_nodes_have_signed(monkeypatch, network: str)
 def test_the_runs_come_before_the_search_of_an_edited_broadcast(monkeypatch) -> None:
     edit(monkeypatch, broadcast, "timers", "return ", "return None or ")
     order = []
-    monkeypatch.setattr(proof, "forbidden_step", lambda *_: None)
+    monkeypatch.setattr(proof, "step_against_agreement", lambda *_: None)
     monkeypatch.setattr(CopyRuns, "play", lambda _, runs, properties: order.append(len(properties)))
     monkeypatch.setattr(proof, "broadcast_holds", lambda *_: order.append("search") or True)
     answer(asked(readings=SYNCHRONOUS, case="AA?", nodes=3, network="rounds"))

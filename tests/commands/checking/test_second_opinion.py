@@ -107,7 +107,7 @@ def test_a_hint_says_so_if_the_engine_would_refuse_it() -> None:
 def test_a_method_stands_beside_its_verdict(length: int, second: str) -> None:
     method = "m" * length
     rows = [
-        Row("agreement", "holds", [method], fails_with_two_samples=True),
+        Row("agreement", "holds", [method], failing_samples=2),
         Row("unanimity", "holds", ["search", "d" * 44], "r" * 44),
     ]
     assert format_table(VerdictTable("", "", [("", rows)])).splitlines()[3:6] == [

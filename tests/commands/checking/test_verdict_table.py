@@ -240,7 +240,7 @@ def test_the_help_names_the_properties_of_the_table(command, options, monkeypatc
 
 @pytest.mark.parametrize(("length", "is_head"), [(19, True), (20, False)])
 def test_bounds_head_the_first_column_if_they_fit_its_longest_line(length, is_head) -> None:
-    rows = [Row("agreement", "holds", ["abc"], fails_with_two_samples=True), Row("b", "holds")]
+    rows = [Row("agreement", "holds", ["abc"], failing_samples=2), Row("b", "holds")]
     bounds = "x" * (length + 2)
     lines = format_table(VerdictTable("p" * 80, "faults", [(bounds, rows)])).splitlines()
     assert (f"{bounds}  2 samples" in lines) is is_head

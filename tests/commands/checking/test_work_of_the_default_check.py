@@ -14,11 +14,14 @@ from poqi.checking.paper_question import question_of_the_paper
 from poqi.checking.verdicts import build_verdict
 from poqi.main import main
 from poqi_checker.budget import Limits, Resource
+from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, unanswered
 from poqi_checker.progress import Progress, SearchProgress
 from poqi_checker.question import TooManyInstancesError
 from poqi_checker.verdict import Verdict
+from poqi_core.protocols import published
 from poqi_core.readings import PROFILES
+from tests.checker.helpers.edited_functions import edit
 
 BRIEF = default_check.MOST_STATES
 CUT_SHORT = "undetermined cut short, as another property is violated"
@@ -284,3 +287,24 @@ def test_votes_on_other_views_limit_one_sample_too_once_the_status_is_1(
     _, text = check(f"--reading {options}", capsys)
     assert (given, f"unanimity {words}" in " ".join(text.split())) == (states, True)
     assert ("may stay undetermined" in warnings[0]) == ("vote" in options)
+
+
+@pytest.mark.slow  # Checks edited rules.
+def test_no_search_comes_before_the_random_runs_of_both_questions(monkeypatch, capsys) -> None:
+    """A node follows a richer primary, which rules out the search by views."""
+    follows = (
+        "if node.state.rewards[node.primary] > node.reward:\n"
+        "        node.state = node.state._replace(prediction=(own := message.label))\n"
+        "    agrees = "
+    )
+    edit(monkeypatch, published, "on_preprepare", "agrees = ", follows)
+
+    def interrupt(*_):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(InstanceSweep, "_search_until_change", interrupt)
+    main(["check", "-n", "4", "-f", "1", "--workers", "1", "--json"])
+    found = json.loads(capsys.readouterr().out)
+    verdicts = {one["property"]: one["verdict"] for one in found["results"]}
+    assert (verdicts["decided-validity"], verdicts["unanimity"]) == ("violated", "undetermined")
+    assert found["four_properties"]["verdict"] == "violated"

@@ -11,14 +11,15 @@ liars choose.  They plan to relay only prepares that the primary has sent in an 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from itertools import chain, combinations, count, product
+from itertools import chain, combinations, product
 from random import Random
 from typing import NamedTuple
 
 from poqi_checker.budget import check_budget
 from poqi_checker.instance import Instance, Pattern, faulty_in
 from poqi_checker.poqi_protocol.adversary.inputs import Inputs
-from poqi_checker.poqi_protocol.adversary.phases import Adversary, Timing, play_by_phases
+from poqi_checker.poqi_protocol.adversary.phases import Adversary, play_by_phases
+from poqi_checker.poqi_protocol.adversary.planned_evidence import PlannedEvidence
 from poqi_checker.poqi_protocol.adversary.player import Player
 from poqi_checker.poqi_protocol.adversary.split_run import Scores, SplitRun
 from poqi_checker.poqi_protocol.adversary.splitting import Split, certain
@@ -29,15 +30,13 @@ from poqi_core.messages.message_content import MessageContent, is_from_primary, 
 from poqi_core.messages.message_types import (
     Commit,
     Decision,
-    Message,
     NodePrediction,
     Prepare,
     PrePrepare,
-    SignedPrediction,
     ViewChange,
 )
 from poqi_core.messages.prediction import ABSTAINS, Label, Softmax, label_of
-from poqi_core.node.state import NodeState, finished
+from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import Send
 from poqi_core.properties import property_named
 from poqi_core.runs.possible_events import ExecutedStep
@@ -154,8 +153,11 @@ def play(config: Config, attack: AttackPlan, scores: Scores | None = None) -> Pl
     if attack.steps:
         return _replayed(run, attack, scores)
     player = Player(run, ())
-    kind = _LateAnswers if config.has_ballots else _PlannedViews
-    play_by_phases(player, kind(instance, _Answers(instance, scores), attack))
+    answers = _Answers(instance, scores)
+    if config.has_ballots:
+        play_by_phases(player, PlannedEvidence(instance, answers, attack.evidence))
+    else:
+        play_by_phases(player, _PlannedViews(instance, answers, attack))
     execution = player.execution
     decided = {node: dict(record.history) for node, record in execution.records.items()}
     damages = _damages_in(decided, attack)
@@ -396,28 +398,3 @@ class _PlannedViews(Adversary):
             yield MessageContent(Decision, (plan.deciding[node],))
         elif all(self._views[one] > state.view for one in plan.deciding):
             yield MessageContent(ViewChange, objects=True)
-
-
-class _LateAnswers(Adversary):
-    """Liars and a network that let an honest leader collect just the planned evidence."""
-
-    def __init__(self, instance: Instance, inputs: Inputs, attack: AttackPlan) -> None:
-        super().__init__(instance, inputs, Random(0))
-        self._evidence = attack.evidence
-
-    def _collects(self, state: NodeState) -> bool:
-        """Return whether the node is in the first ballot whose leader is honest and not late."""
-        present = self._evidence[state.sample].keys() - self.liars
-        first = next(one for one in count() if self.config.leader(state.sample, one) in present)
-        return state.ballots.ballot == first
-
-    def arrival(self, state: NodeState, message: Message) -> Timing:
-        if not isinstance(message, SignedPrediction) or finished(self.config, state):
-            return Timing.NOW
-        is_planned = message.node in self._evidence[message.sample] and self._collects(state)
-        return Timing.NOW if is_planned else Timing.WITHHELD
-
-    def lies(self, state: NodeState) -> Iterator[Received]:
-        for liar in self.liars if self._collects(state) else ():
-            label = self._evidence[state.sample][liar]
-            yield Received(liar, SignedPrediction(liar, state.sample, label))

@@ -110,7 +110,7 @@ class Given(Enum):
     )
     LABELS = (
         "labels can be renamed",
-        f"all without `--predictions`, {_BUT_EDITS}",
+        f"all without `--predictions`, {_BUT_EDITS}, nor any for an edited outcome",
         "Tested: a copy of a node gets the same random events with other labels.",
         "Every prediction is checked.",
     )
@@ -164,7 +164,7 @@ class Given(Enum):
     )
     ORDER = (
         "the outcome of evidence does not depend on the order of the nodes",
-        "all that compute each outcome of evidence, and `certify`",
+        "all that compute each outcome of the shipped rules, and `certify`",
         "Tested on 200 random sets of predictions.",
         "Every order is tried.",
     )

@@ -16,7 +16,7 @@ from poqi_checker.budget import check_budget
 from poqi_checker.instance import Instance, Pattern
 from poqi_checker.poqi_protocol.adversary.byzantine import accepted_forgeries
 from poqi_checker.poqi_protocol.assumptions.symmetry import ignores_order_of_nodes
-from poqi_checker.poqi_protocol.conformance.check import wrong_outcome
+from poqi_checker.poqi_protocol.conformance.check import has_other_outcome
 from poqi_checker.poqi_protocol.conformance.outcome import allowed_results
 from poqi_checker.poqi_protocol.evidence.engine import holding_for_outcomes
 from poqi_checker.poqi_protocol.results.vacuity import holds
@@ -43,8 +43,9 @@ def holding_by_counts(
     """
     config = question.config
     built_in = {entry.for_protocol(config) for entry in EVERY_PROPERTY}
-    if question.samples > 1:
+    if question.samples > 1 or question.safeguards.proves_again:
         # A user's property may read the rewards, or count on a tie that no real run breaks so.
+        # It also needs a symmetry of the nodes, whose test is not trusted for edited rules.
         properties = [entry for entry in properties if entry in built_in]
     if not properties or not _can_count(question):
         return {}
@@ -84,7 +85,7 @@ def _can_count(question: Question) -> bool:
     if question.predictions is None:
         if question.sorted_patterns_count**question.samples > MOST_INSTANCES:
             return False
-    return question.config.orders_labels and wrong_outcome(question.config) is None
+    return question.config.orders_labels and not has_other_outcome(question.config)
 
 
 def _merged(question: Question) -> Iterator[Instance]:

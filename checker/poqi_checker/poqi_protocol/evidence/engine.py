@@ -17,18 +17,23 @@ it answers the first question without a search.
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import cache, reduce
+from numbers import Rational
 from operator import or_
+from typing import TypeAlias
 
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by, check_budget
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.byzantine import EvidenceAdversary
+from poqi_checker.poqi_protocol.adversary.planned_evidence import play_evidence
 from poqi_checker.poqi_protocol.assumptions.symmetry import ignores_order_of_nodes
 from poqi_checker.poqi_protocol.conformance.check import treats_samples_alone
+from poqi_checker.poqi_protocol.conformance.shipped import has_edited_outcome
 from poqi_checker.poqi_protocol.results.declared_parts import guarded
 from poqi_checker.poqi_protocol.results.verdicts import Finding, SearchResult, Status
 from poqi_checker.question import Question
 from poqi_checker.reasons import CausedByRules
 from poqi_core.history import Facet, Record, extend_record
+from poqi_core.messages.message_types import Evidence
 from poqi_core.node.state import NodeState, initial
 from poqi_core.properties import (
     Property,
@@ -36,7 +41,7 @@ from poqi_core.properties import (
     is_termination,
     property_named,
 )
-from poqi_core.protocols.outcome_from_evidence import SampleOutcome, compute_outcome
+from poqi_core.protocols.outcome_from_evidence import Fact, SampleOutcome, compute_outcome
 
 SAMPLES_INTERACT = CausedByRules(
     "under these rules, a sample depends on more than its own evidence"
@@ -45,6 +50,9 @@ SAMPLES_INTERACT = CausedByRules(
 
 _OUTCOMES = Facet.HISTORY | Facet.CONFLICTS | Facet.OUTCOMES | Facet.REWARDS
 """The parts of a node's record that can be computed from the evidence."""
+
+_Reached: TypeAlias = dict[tuple[NodeState, Record], tuple[SampleOutcome, ...]]
+"""A node's state and record after some samples -> outcomes that lead there."""
 
 
 def obstacle_to_split(question: Question, entry: Property) -> str | None:
@@ -81,14 +89,14 @@ class EvidenceEngine:
     """The engine that checks agreement on evidence first, and then the resulting labels.
 
     Whether nodes agree on evidence depends only on the placement (which nodes are faulty).  The
-    engine caches the answer for each placement, so many instances can share one engine.  If the
-    outcome does not depend on the order of the nodes, instances that differ only in this order
-    also share the check of the labels.
+    engine caches the answer for each placement, so many instances can share one engine.  If a
+    shipped outcome does not depend on the order of the nodes, instances that differ only in this
+    order also share the check of the labels.
     """
 
     def __init__(self) -> None:
         self._known: dict[tuple[tuple[int, ...], frozenset[str]], Finding] = {}
-        self._holding: dict[tuple[Instance, tuple[Property, ...]], dict[str, Status]] = {}
+        self._holding: dict[tuple[Instance, tuple[Property, ...]], dict[str, Finding]] = {}
 
     def copy(self) -> "EvidenceEngine":
         """Return an engine that knows the same, and keeps its further searches to itself."""
@@ -135,7 +143,7 @@ class EvidenceEngine:
             budget.counts_work = False
             try:
                 with bounded_by(budget):
-                    self._holding[alike] = _holding_for_all_evidence(*alike)
+                    self._holding[alike] = judge_all_evidence(question, *alike)
             except ExhaustedError:
                 return _unfinished(asked, states, transitions)
             finally:
@@ -145,7 +153,10 @@ class EvidenceEngine:
 
 def _with_nodes_sorted(instance: Instance) -> Instance:
     """Renumber the nodes in the order of their predictions, if that cannot change an outcome."""
-    if instance.chosen_evidence is not None or not ignores_order_of_nodes(instance.config):
+    # The test of that symmetry misses rare rewards, so only the shipped rules may rely on it.
+    if instance.chosen_evidence is not None or instance.safeguards.proves_again:
+        return instance
+    if not ignores_order_of_nodes(instance.config):
         return instance
     by_node = sorted(zip(*instance.predicted, strict=True), key=repr)
     return replace(instance, predicted=tuple(zip(*by_node, strict=True)))
@@ -188,48 +199,100 @@ def _explore_agreement(
     return part
 
 
-def _holding_for_all_evidence(
-    instance: Instance, properties: Sequence[Property]
-) -> dict[str, Status]:
-    """Return the ``properties`` that hold whatever evidence the honest nodes agree on."""
+def judge_all_evidence(
+    question: Question, instance: Instance, properties: Sequence[Property]
+) -> dict[str, Finding]:
+    """Return the ``properties`` that hold whatever evidence the honest nodes agree on.
+
+    Under edited rules, the result also has a run for each other one, if the nodes can be led to
+    its evidence.
+    """
     evidence = cache(lambda sample: list(EvidenceAdversary(instance).evidence(sample)))
 
-    def outcomes(state: NodeState, sample: int) -> Iterable[SampleOutcome]:
-        found: dict[SampleOutcome, None] = {}  # Many pieces of evidence share an outcome.
+    def outcomes(state: NodeState, sample: int) -> dict[SampleOutcome, Evidence]:
+        found: dict[SampleOutcome, Evidence] = {}  # Many pieces of evidence share an outcome.
         for settled in evidence(sample):
             check_budget()
-            found[compute_outcome(instance.config, state.view, state.rewards, sample, settled)] = (
-                None
-            )
+            found[usable_outcome(instance, state, sample, settled)] = settled
         return found
 
-    return holding_for_outcomes(instance, properties, outcomes)
+    violations: dict[str, tuple[SampleOutcome, ...]] = {}
+    try:
+        findings: dict[str, Finding] = {
+            **holding_for_outcomes(instance, properties, outcomes, violations)
+        }
+    except UnusableOutcomeError:
+        return {entry.name: Status.UNUSABLE_OUTCOME for entry in properties}
+    for entry in properties if instance.safeguards.proves_again else ():
+        if entry.name in violations and not question.assumes_timely(entry):
+            state, planned = initial(instance.config, instance.honest[0], instance.start_view), []
+            for sample, outcome in enumerate(violations[entry.name]):
+                planned.append(outcomes(state, sample)[outcome])
+                state = state._replace(view=outcome.view, rewards=outcome.rewards)
+            if (run := play_evidence(question, instance, planned, entry)) is not None:
+                findings[entry.name] = run
+    return findings
+
+
+class UnusableOutcomeError(Exception):
+    """An edited outcome is not what the proof of the steps takes it for."""
+
+
+def usable_outcome(
+    instance: Instance, state: NodeState, sample: int, evidence: Evidence
+) -> SampleOutcome:
+    """Return the outcome of ``evidence`` for a node that begins ``sample`` in ``state``.
+
+    Raises:
+        UnusableOutcomeError: it raises, has other types, or lacks a reward that steps may read.
+    """
+    config, safeguards = instance.config, instance.safeguards
+    if not safeguards.proves_again:
+        return compute_outcome(config, state.view, state.rewards, sample, evidence)
+    try:
+        outcome = compute_outcome(config, state.view, state.rewards, sample, evidence)
+    except Exception as error:
+        raise UnusableOutcomeError(f"raises {type(error).__name__} ({error})") from error
+    facts, rewards, view = outcome.facts, outcome.rewards, outcome.view
+    has_types = isinstance(facts, tuple) and isinstance(rewards, tuple) and isinstance(view, int)
+    if not (has_types and all(isinstance(fact, Fact) for fact in facts)):
+        raise UnusableOutcomeError("returns something else than facts, rewards and a view")
+    if safeguards.reads_rewards:
+        if len(rewards) != config.nodes or not all(isinstance(one, Rational) for one in rewards):
+            raise UnusableOutcomeError("loses the reward of a node")
+    return outcome
 
 
 def holding_for_outcomes(
     instance: Instance,
     properties: Sequence[Property],
     outcomes: Callable[[NodeState, int], Iterable[SampleOutcome]],
+    violations: dict[str, tuple[SampleOutcome, ...]] | None = None,
 ) -> dict[str, Status]:
     """Return the ``properties`` that hold if all honest nodes have the same outcomes.
 
-    ``outcomes`` gives those of a sample that the nodes begin in a certain state.
+    ``outcomes`` gives those of a sample that the nodes begin in a certain state.  ``violations``
+    gets the name of each other property, with the outcomes of the samples up to its violation.
     """
     # Any two honest nodes can settle on evidence.
     occurring = {one.name for one in properties if one.of_evidence and len(instance.honest) > 1}
     left = {entry.name: guarded(entry) for entry in properties if not entry.of_evidence}
     facets = reduce(or_, (entry.facets for entry in left.values()), Facet(0))
     start = initial(instance.config, instance.honest[0], instance.start_view)
-    reached: dict[tuple[NodeState, Record], None] = {(start, Record()): None}
-    for sample in range(len(instance.predicted) if left else 0):
-        following: dict[tuple[NodeState, Record], None] = {}
-        for state, record in reached:
-            for facts, rewards, view in outcomes(state, sample):
+    reached: _Reached = {(start, Record()): ()}
+    # An edited outcome must be usable even if no property reads it.
+    is_needed = left or (instance.safeguards.proves_again and has_edited_outcome(instance.config))
+    for sample in range(len(instance.predicted) if is_needed else 0):
+        following: _Reached = {}
+        for (state, record), earlier in reached.items():
+            for outcome in outcomes(state, sample):
                 check_budget()
-                after = state._replace(view=view, opened=view, rewards=rewards)
-                following[after, extend_record(record, facts, after, facets)] = None
+                view = outcome.view
+                after = state._replace(view=view, opened=view, rewards=outcome.rewards)
+                extended = extend_record(record, outcome.facts, after, facets)
+                following[after, extended] = (*earlier, outcome)
         at_the_end = sample == len(instance.predicted) - 1
-        for _, record in following:
+        for (_, record), path in following.items():
             check_budget()
             records = dict.fromkeys(instance.honest[:2], record)  # The properties are pairwise.
             for name, entry in list(left.items()):
@@ -239,6 +302,8 @@ def holding_for_outcomes(
                     continue
                 if entry.violation(records, instance.predicted_by_honest) is not None:
                     del left[name]
+                    if violations is not None:
+                        violations[name] = path
         reached = following
     return {
         entry.name: Status.HOLDS if entry.name in occurring else Status.VACUOUS

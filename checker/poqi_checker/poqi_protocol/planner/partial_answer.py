@@ -123,6 +123,10 @@ class PartialAnswer:
         self._found = replace(self._found, forbidden_step=step)
         self.close(properties)
 
+    def note_partial_outcome(self, partial: ForbiddenStep | None) -> None:
+        """Remember why an edited outcome is not proved to end every sample; None if it is."""
+        self._found = replace(self._found, partial_outcome=partial)
+
     def note_obstacle(self, entry: Property, obstacle: Obstacle) -> None:
         """Remember what has kept a method from settling ``entry``."""
         self._obstacles.setdefault(entry.name, []).append(obstacle)
@@ -253,7 +257,11 @@ class PartialAnswer:
         if not any(map(self.question.is_searchable, self.question.properties)) and others:
             found, *others = others
         for other in others:
-            found = replace(found, missed_duty=found.missed_duty or other.missed_duty)
+            found = replace(
+                found,
+                missed_duty=found.missed_duty or other.missed_duty,
+                partial_outcome=found.partial_outcome or other.partial_outcome,
+            )
             if found.exhausted in _NO_LIMIT and other.exhausted not in _NO_LIMIT:
                 found = replace(found, exhausted=other.exhausted, finished=0)
         results = tuple(

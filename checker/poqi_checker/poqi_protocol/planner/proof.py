@@ -1,7 +1,8 @@
 """Settle properties of the repaired protocols by the proof that nodes agree on evidence.
 
 The code must conform to that proof, and random runs test it.  What remains is whether every outcome
-of some evidence keeps the property.  Counting votes shows that for all cases at once.
+of some evidence keeps the property.  Counting votes shows that for all cases at once,
+unless another label may win (:mod:`.edited_outcome`).
 """
 
 from dataclasses import replace
@@ -9,10 +10,12 @@ from dataclasses import replace
 from poqi_checker.budget import ExhaustedError, Limits, Resource
 from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.conformance.check import (
-    forbidden_step,
-    gap_in_size,
+    gap_in_steps,
+    has_other_outcome,
+    partial_outcome,
     proved_config,
     smallest_config,
+    step_against_agreement,
 )
 from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
 from poqi_checker.poqi_protocol.evidence.broadcast_search import (
@@ -25,6 +28,7 @@ from poqi_checker.poqi_protocol.evidence.engine import obstacle_to_outcomes
 from poqi_checker.poqi_protocol.planner.directed import (
     RandomRuns,
 )
+from poqi_checker.poqi_protocol.planner.edited_outcome import by_all_outcomes
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.runs_with_copies import by_copies
@@ -79,10 +83,14 @@ def by_proof(answer: PartialAnswer, question: Question) -> str | None:
     proved = proved_config(question.config)
     if (
         question.safeguards.proves_again
-        and (reason := gap_in_size(question.config, proved)) is not None
+        and (reason := gap_in_steps(question.config, proved)) is not None
     ):
         return _by_runs_alone(answer, question, runs, CausedByRules(reason))
     method = CheckMethod.BROADCAST if searches_broadcast(question) else CheckMethod.PROOF
+    with answer.working_on(_CONFORMANCE):
+        is_other = has_other_outcome(question.config)
+    if is_other:
+        return by_all_outcomes(answer, question.about(answer.open(question.properties)), method)
     _by_counts(answer, question, method)
     if question.nodes < count_nodes_needed(question.config):
         # The rest is often violated, and the ordinary search is quicker than one with abstentions.
@@ -118,14 +126,23 @@ def _step_outside_the_proof(
         is_at_its_size = proved_config(config).nodes >= question.nodes
         count = effort.runs_after_proof if is_at_its_size else effort.usual_runs
         answer.play(question, runs, count)
-    return _contradiction(question, runs)
+    with answer.working_on(_CONFORMANCE):
+        return _raising_outcome(question, runs) or _contradiction(question, runs)
+
+
+def _raising_outcome(question: Question, runs: RandomRuns) -> ForbiddenStep | None:
+    """Return an outcome that raises, if a rule has raised an exception in one of the ``runs``."""
+    if runs.error is None or not has_other_outcome(question.config):
+        return None
+    partial = partial_outcome(question.config)
+    return partial if partial is not None and partial.is_confirmed else None
 
 
 def _check_code(config: Config, limits: Limits) -> ForbiddenStep | None:
     if limits.later_proofs > config.proofs:
         # If this check passes, it spares the next.  If it fails, the next may still pass.
-        forbidden_step(replace(config, proofs=limits.later_proofs), limits.workers)
-    return forbidden_step(config, limits.workers)
+        step_against_agreement(replace(config, proofs=limits.later_proofs), limits.workers)
+    return step_against_agreement(config, limits.workers)
 
 
 def _tell_of_unproved_python(answer: PartialAnswer, question: Question) -> None:

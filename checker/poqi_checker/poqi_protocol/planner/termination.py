@@ -12,13 +12,15 @@ from dataclasses import replace
 from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, Work, bounded_by
 from poqi_checker.poqi_protocol.adversary.aim import Aim
 from poqi_checker.poqi_protocol.conformance.check import (
-    forbidden_step,
-    gap_in_size,
+    has_other_outcome,
     missed_duty,
+    partial_outcome,
     proved_config,
+    step_against_agreement,
 )
 from poqi_checker.poqi_protocol.evidence.counts import holding_by_counts
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
+from poqi_checker.poqi_protocol.planner.edited_outcome import find_ending_in_bounds
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.proof import NOT_COVERED, should_stop
@@ -87,7 +89,8 @@ class _Termination:
         self._is_brief = is_brief
         self._runs = RandomRuns(replace(question, drawn=True), question.properties)
         self._work = Work()
-        self._proved: list[Property] = []
+        self._proved: list[PropertyResult] = []
+        self._partial: ForbiddenStep | None = None
         self._missed: ForbiddenStep | None = None
         self._lack = ""
         """Why the proof has failed on this code."""
@@ -115,6 +118,7 @@ class _Termination:
             seconds=time.monotonic() - started,
             random_runs=self._runs.played,
             missed_duty=self._missed,
+            partial_outcome=self._partial,
         )
 
     def _tell(self, *_: int) -> None:
@@ -130,22 +134,37 @@ class _Termination:
             self._lack = f"{NOT_COVERED}, and more runs are played if it is checked alone"
             return
         if not self._obstacles and self._is_proved():
-            # An outcome does not depend on the sample, so one sample stands for all.
-            any_sample = replace(question, samples=1, predictions=None, abstentions=True)
-            self._proved = list(holding_by_counts(any_sample, question.properties))
+            self._proved = self._judge_outcomes()
             self._lack = "some outcome may leave a sample open"
             if self._runs.error is not None:
                 self._proved = []
-                raise self._runs.error
+                if self._partial is None or not self._partial.is_confirmed:
+                    raise self._runs.error
         is_open = len(self._proved) < len(question.properties)
         if is_open and not should_stop(self._limits, self._missed):
             self._runs.aim = None if self._missed is None else Aim.of(self._missed)
             self._play(effort.usual_runs)
 
+    def _judge_outcomes(self) -> list[PropertyResult]:
+        """Return the properties that hold since each outcome ends its sample."""
+        question, config = self._question, self._question.config
+        if not has_other_outcome(config):
+            # An outcome does not depend on the sample, so one sample stands for all.
+            any_sample = replace(question, samples=1, predictions=None, abstentions=True)
+            proved = list(holding_by_counts(any_sample, question.properties))
+        else:
+            self._partial = partial_outcome(config)
+            if self._partial is not None:
+                return find_ending_in_bounds(question)
+            proved = list(question.properties)
+        return [
+            PropertyResult(one.name, Verdict.HOLDS, method=CheckMethod.DUTIES) for one in proved
+        ]
+
     def _is_proved(self) -> bool:
         """Return whether the code does its duties, and only steps that the proofs allow."""
         config, workers = self._question.config, self._limits.workers
-        self._missed = missed_duty(config, workers) or forbidden_step(config, workers)
+        self._missed = missed_duty(config, workers) or step_against_agreement(config, workers)
         if self._missed is not None:
             self._lack = NOT_COVERED
             return False
@@ -153,8 +172,7 @@ class _Termination:
         if proved.nodes != config.nodes:
             self._lack = "z3 does not decide these rules at this N within its limit of work"
             return False
-        self._lack = gap_in_size(config, proved) or ""
-        return not self._lack
+        return True
 
     def _play(self, runs: int) -> bool:
         """Go on up to that many runs; return whether every property is violated."""
@@ -170,8 +188,9 @@ class _Termination:
         if name in self._runs.violations:
             instance, run = self._runs.violations[name]
             return violated(self._question, name, instance, run, method, shortest=False)
-        if entry in self._proved:
-            return PropertyResult(name, Verdict.HOLDS, method=CheckMethod.DUTIES, reason=ASSUMPTION)
+        for proved in self._proved:
+            if proved.name == name:
+                return replace(proved, reason=ASSUMPTION)
         played = self._runs.played
         tried = f"no violation in {counted(played, 'random run')}" if played else None
         cited = self._obstacles.get(entry)

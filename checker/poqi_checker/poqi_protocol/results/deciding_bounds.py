@@ -19,9 +19,10 @@ _BY_OUTCOMES = CheckMethod.PROOF, CheckMethod.BROADCAST
 def is_bound_by_samples(question: Question, result: PropertyResult) -> bool:
     """Return whether a second sample could violate a property that holds.
 
-    In the published protocol a sample depends on those before it.
+    In the published protocol, and by an edited outcome, a sample depends on those before it.
     """
-    is_single = question.samples == 1 and not question.config.uses_evidence
+    has_memory = not question.config.uses_evidence or result.method is CheckMethod.OUTCOMES
+    is_single = question.samples == 1 and has_memory
     is_single &= not question.is_for_any_sample
     return bool(result) and is_single and result.method is not CheckMethod.ASSUMED
 
@@ -47,12 +48,14 @@ def deciding_bounds(question: Question, result: PropertyResult) -> str:
     if result.method is CheckMethod.ASSUMED:
         return ""  # Its reason names the assumption.
     entry = next(entry for entry in question.properties if entry.name == result.name)
-    if question.assumes_timely(entry):
-        return "under partial synchrony"
+    assumption = "under partial synchrony" if question.assumes_timely(entry) else ""
+    if assumption and result.method is not CheckMethod.OUTCOMES:
+        return assumption
     config = question.config
     is_single = is_bound_by_samples(question, result)
     bounds = ["one sample"] if is_single else []
-    bounds += [question.samples_in_words] if question.is_for_any_sample else []
+    if question.is_for_any_sample or (result.method is CheckMethod.OUTCOMES and not is_single):
+        bounds.append(question.samples_in_words)
     if config.has_ballots and not result.covers_all_ballots:
         bounds.append(f"{counted(question.ballots_a_sample, 'ballot')} per sample")
     if not config.uses_evidence and question.views_a_sample != config.conflict_after:
@@ -61,7 +64,7 @@ def deciding_bounds(question: Question, result: PropertyResult) -> str:
         )
     if is_bound_by_labels(question, result):
         bounds.append(counted(question.labels, "label"))
-    return f"for {joined(bounds)}" if bounds else ""
+    return f"{assumption} for {joined(bounds)}".lstrip() if bounds else ""
 
 
 def with_deciding_bounds(question: Question, answer: QuestionResult) -> QuestionResult:

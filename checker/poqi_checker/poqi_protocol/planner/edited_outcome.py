@@ -1,0 +1,152 @@
+"""Settle properties of a repaired protocol whose outcome is edited.
+
+Walks (:mod:`..evidence.walks`) come before any proof, as they find most violations at once.  If the
+steps are then proved, all nodes have the same history, whichever label wins.  What depends on that
+label is settled by running the outcome on all evidence within the question's bounds.
+"""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+from poqi_checker.instance import Instance
+from poqi_checker.poqi_protocol.adversary.planned_evidence import can_plan_evidence, play_evidence
+from poqi_checker.poqi_protocol.conformance.check import partial_outcome, read_rewards
+from poqi_checker.poqi_protocol.conformance.shipped import has_edited_outcome
+from poqi_checker.poqi_protocol.evidence.engine import judge_all_evidence, obstacle_to_outcomes
+from poqi_checker.poqi_protocol.evidence.walks import Walk, draw_walks
+from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
+from poqi_checker.poqi_protocol.planner.searches import MOST_WITH_ABSTENTIONS, sweep
+from poqi_checker.poqi_protocol.results.counterexamples import confirm
+from poqi_checker.poqi_protocol.results.vacuity import holds
+from poqi_checker.poqi_protocol.results.verdicts import (
+    CheckMethod,
+    Finding,
+    PropertyResult,
+    Status,
+    violated,
+)
+from poqi_checker.question import MOST_INSTANCES, Question
+from poqi_checker.verdict import Verdict
+from poqi_core.properties import EVERY_PROPERTY, Property
+
+_OF_HISTORIES = "agreement", "total-order", "total-order-strict"
+_OF_VIEWS = "view-consistency", "reward-consistency"
+
+_MOST_PLAYED = 5
+"""How many violating walks are played as runs; the network may not allow the evidence of one."""
+
+
+def is_walked(question: Question, entry: Property) -> bool:
+    """Return whether walks through an edited outcome can show a violation of ``entry``."""
+    if not (has_edited_outcome(question.config) and can_plan_evidence(question)):
+        return False
+    is_of_outcome = not (entry.when_stuck or entry.of_evidence) and question.is_searchable(entry)
+    return is_of_outcome and obstacle_to_outcomes(question, entry) is None
+
+
+def obstacle_to_walks(question: Question, entry: Property) -> str | None:
+    """Say why no walks come before the other methods; None if they may."""
+    if question.adversary_evidence is not None:
+        return "it cannot limit the evidence of liars"
+    return question.named_engine
+
+
+def by_walks(answer: PartialAnswer, question: Question) -> None:
+    """Take the violations that walks find, and that a run of all nodes then shows."""
+    with answer.working_on("trying the outcome"):
+        walks = [*draw_walks(question, question.properties)]
+        found = (find_violation(question, walks, entry) for entry in question.properties)
+        answer.take([result for result in found if result is not None])
+
+
+def find_violation(
+    question: Question, walks: Sequence[Walk], entry: Property, *, is_cut: bool = False
+) -> PropertyResult | None:
+    """Return the verdict for the run of one of the shortest ``walks`` that violate ``entry``.
+
+    If it ``is_cut``, the run lacks the samples after the violation.
+    """
+    violating = [walk for walk in walks if entry.name in walk.violated]
+    for walk in sorted(violating, key=lambda one: one.violated[entry.name])[:_MOST_PLAYED]:
+        rows = walk.instance.predicted[: walk.violated[entry.name] if is_cut else None]
+        own = replace(question, samples=len(rows), predictions=rows)
+        instance = own.instance(rows)
+        run = play_evidence(own, instance, walk.evidence[: len(rows)], entry)
+        if run is not None:
+            confirm(run, entry)
+            return violated(own, entry.name, instance, run, CheckMethod.RANDOM_RUN, shortest=False)
+    return None
+
+
+def by_all_outcomes(answer: PartialAnswer, question: Question, proof: CheckMethod) -> str | None:
+    """Settle the properties of proved steps; ``proof`` is the method of those that follow."""
+    config = question.config
+    with answer.working_on("checking the code against the proof"):
+        partial = partial_outcome(config)
+        question = _noting_reads(question)
+    answer.note_partial_outcome(partial)
+    names = {*_OF_HISTORIES, *_OF_VIEWS, *(("integrity",) if partial is None else ())}
+    built_in = {entry.for_protocol(config) for entry in EVERY_PROPERTY}
+    proved = [
+        entry
+        for entry in question.properties
+        if entry in built_in and (entry.name in names or entry.of_evidence)
+    ]
+    if partial is not None and question.safeguards.reads_rewards:
+        proved = []  # The steps are proved only as long as each node has a reward.
+    # Equal histories can still contradict themselves, unless each sample ends exactly once.
+    if question.instances_count > MOST_INSTANCES:
+        _spare_the_search(answer, question, proved, proof)
+    elif partial is None:
+        _spare_the_search(answer, question, [e for e in proved if e.name not in _OF_VIEWS], proof)
+    if not (left := answer.open(question.properties)):
+        return None
+    obstacle = sweep(answer, question.about(left), CheckMethod.OUTCOMES)
+    results = map(answer.result_of, proved)
+    answer.take(
+        replace(one, method=proof) for one in results if one and one.method is CheckMethod.OUTCOMES
+    )
+    return obstacle
+
+
+def _noting_reads(question: Question) -> Question:
+    safeguards = question.safeguards._replace(reads_rewards=read_rewards(question.config))
+    return replace(question, decided=safeguards)
+
+
+def _spare_the_search(
+    answer: PartialAnswer, question: Question, properties: Sequence[Property], proof: CheckMethod
+) -> None:
+    """Let proved ``properties`` hold, if all walks keep them, and some show them not vacuous."""
+    findings: dict[Property, dict[Instance, Finding]] = {entry: {} for entry in properties}
+    with answer.working_on("trying the outcome"):
+        for walk in draw_walks(question, properties) if properties else ():
+            for entry in list(findings):
+                if entry.name not in walk.holding:
+                    del findings[entry]
+                elif findings[entry].get(walk.instance) is not Status.HOLDS:
+                    findings[entry][walk.instance] = walk.holding[entry.name]
+    results = (holds(entry, found, proof) for entry, found in findings.items())
+    answer.take(result for result in results if result.needs_samples or not result.vacuous)
+
+
+def find_ending_in_bounds(question: Question) -> list[PropertyResult]:
+    """Return the kinds of termination that every outcome within the bounds of ``question`` keeps.
+
+    Raises:
+        ExhaustedError: the budget of the running search is used up.
+    """
+    cases = _noting_reads(replace(question, abstentions=True))
+    if cases.instances_count > MOST_WITH_ABSTENTIONS:
+        cases = replace(cases, abstentions=False)
+    kept = list(question.properties) if cases.instances_count <= MOST_INSTANCES else []
+    for instance in cases.instances() if kept else ():
+        found = judge_all_evidence(cases, instance, kept)
+        if not (kept := [entry for entry in kept if found.get(entry.name) is Status.HOLDS]):
+            break
+    omits = cases.allows_abstentions and not cases.abstentions
+    method = CheckMethod.OUTCOMES
+    return [
+        PropertyResult(entry.name, Verdict.HOLDS, method=method, omits_abstentions=omits)
+        for entry in kept
+    ]
