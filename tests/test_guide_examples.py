@@ -24,11 +24,12 @@ from tests.spec.helpers import tlc
 from tests.test_edited_rules import CORE
 from tests.test_pages import ROOT, is_shown, list_sessions
 
-CHECKING, COUNTEREXAMPLES, EVALUATING, REPAIR = (
-    f"docs/guide/{name}.md" for name in ("checking", "counterexamples", "evaluating", "repair")
+CHECKING, COUNTEREXAMPLES, EVALUATING, REPAIR, REWARDS = (
+    f"docs/guide/{name}.md"
+    for name in ("checking", "counterexamples", "evaluating", "repair", "rewards")
 )
 RULES = "docs/contributing/rules.md"
-GUIDES = CHECKING, COUNTEREXAMPLES, EVALUATING, RULES, REPAIR
+GUIDES = CHECKING, COUNTEREXAMPLES, EVALUATING, RULES, REPAIR, REWARDS
 
 
 class Block(NamedTuple):
@@ -52,6 +53,8 @@ class Smaller(NamedTuple):
 
 
 VERDICTS = r"^(?:[a-z-]+ +(?:holds|violated)|paper \(edited\))"
+
+EXPLAINED_WARNINGS = r"warning: (hardened \(edited\) is not certified|with 5 samples, unanimity)"
 
 
 def list_blocks(page: str) -> Iterator[Block]:
@@ -106,7 +109,7 @@ def run(command: str, shown: str, variant: Smaller | None) -> int:
     ended = subprocess.run(line, shell=True, capture_output=True, text=True)
     report = f"{line}\n{ended.stdout}{ended.stderr}"
     if variant is None:
-        assert "warning" not in ended.stderr, report
+        assert "warning" not in re.sub(EXPLAINED_WARNINGS, "", ended.stderr), report
         assert is_shown(ended.stdout, shown), report
     else:
         printed, expected = (
@@ -174,6 +177,12 @@ def test_changing_a_rule(clone) -> None:
         Smaller("--labels 3", "--predictions '?ABC,?AAA'", r"^agreement +violated|^Each node .*"),
     )
     assert follow(RULES, smaller) == [1, 0, 0, 1, 1, 0]
+    assert is_unedited()
+
+
+@pytest.mark.slow
+def test_weighting_the_votes(clone) -> None:
+    assert follow(REWARDS) == [0, 0, 0, 0, 1, 0]
     assert is_unedited()
 
 
