@@ -34,7 +34,7 @@ from poqi_core.node.step_outputs import (
     Settled,
     Undecided,
 )
-from poqi_core.protocols.hardened import leader_of
+from poqi_core.protocols.protocol_choice import leader_of
 from poqi_core.protocols.rules import most_honest
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_traces.text.waiting import waits_for

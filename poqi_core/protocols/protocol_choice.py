@@ -4,6 +4,8 @@ In :mod:`~poqi_core.protocols.published` nodes agree on the primary's label.  In
 :mod:`~poqi_core.protocols.hardened` they agree on signed predictions in ballots, and in
 :mod:`~poqi_core.protocols.broadcast` on signed predictions in lock-step rounds.  To read one of
 these modules, begin with its functions ``on_sample``, ``on_message`` and ``on_timer``.
+
+Code outside the core imports none of them, and takes :func:`leader_of` from here.
 """
 
 import typing
@@ -15,6 +17,9 @@ from poqi_core.node.node_in_step import Node
 from poqi_core.node.reasons_to_ignore import Reason
 from poqi_core.node.state import NodeState
 from poqi_core.protocols import broadcast, hardened, published
+from poqi_core.protocols.hardened import leader_of
+
+__all__ = ["ProtocolRules", "leader_of", "protocol_of"]
 
 
 class ProtocolRules(typing.Protocol):

@@ -8,7 +8,7 @@ from collections.abc import Collection, Sequence
 
 from poqi_common.core_edits import edited_rules
 from poqi_core import Config, NodeState
-from poqi_core.protocols.hardened import leader_of
+from poqi_core.protocols.protocol_choice import leader_of
 
 _TIMEOUTS_IN_VAIN = 4
 """How often timers expire in a sample that no ballot can decide; enough to change the leader."""

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Sequence
 from poqi_core.messages.events import Received
 from poqi_core.node.state import NodeState, finished
 from poqi_core.node.step_outputs import Send
-from poqi_core.protocols.hardened import leader_of
+from poqi_core.protocols.protocol_choice import leader_of
 from poqi_core.runs.endless_runs import steps_of_loop
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_traces.drawings.frame import Slide, numbers

@@ -15,7 +15,7 @@ from poqi_core.messages.message_types import (
 )
 from poqi_core.node.state import NodeState, finished, has_begun
 from poqi_core.node.step_outputs import Send
-from poqi_core.protocols.hardened import leader_of
+from poqi_core.protocols.protocol_choice import leader_of
 from poqi_core.runs.endless_runs import steps_of_loop
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run

@@ -39,7 +39,7 @@ from poqi_core.node.step_outputs import (
     Settled,
     Undecided,
 )
-from poqi_core.protocols.hardened import leader_of
+from poqi_core.protocols.protocol_choice import leader_of
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_traces.broadcast_lies import find_broadcast_lies
 from poqi_traces.text.crashes import CutMessage, find_crashes

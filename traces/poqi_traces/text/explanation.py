@@ -29,7 +29,7 @@ from poqi_core.node.counted_messages import senders
 from poqi_core.node.rule_names import Clause
 from poqi_core.node.state import NodeState, awaited_sample, finished
 from poqi_core.node.step_outputs import AppliedRule, Decided, DecisionRule, Rejected, Send
-from poqi_core.protocols.hardened import leader_of
+from poqi_core.protocols.protocol_choice import leader_of
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
 from poqi_traces.broadcast_lies import find_broadcast_lies

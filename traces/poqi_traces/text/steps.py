@@ -74,7 +74,7 @@ from poqi_core.node.step_outputs import (
     Settled,
     Undecided,
 )
-from poqi_core.protocols.hardened import leader_of
+from poqi_core.protocols.protocol_choice import leader_of
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.text.names import in_own_names

@@ -19,7 +19,7 @@ from poqi_core.node.counted_messages import Tally
 from poqi_core.node.reasons_to_ignore import Reason
 from poqi_core.node.state import NodeState, awaited_sample, finished, has_begun
 from poqi_core.node.step_outputs import IgnoredEvent
-from poqi_core.protocols.hardened import leader_of
+from poqi_core.protocols.protocol_choice import leader_of
 from poqi_core.step import step
 from poqi_traces.text.steps import name_in_words
 

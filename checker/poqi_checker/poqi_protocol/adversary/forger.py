@@ -53,7 +53,7 @@ from poqi_core.messages.message_types import (
 from poqi_core.messages.prediction import Batch, Label, label_of
 from poqi_core.messages.valid_evidence import is_valid_evidence
 from poqi_core.node.state import NodeState
-from poqi_core.protocols.hardened import leader_of
+from poqi_core.protocols.protocol_choice import leader_of
 from poqi_core.runs.possible_events import Execution
 
 FOR_CURRENT_BALLOT = 0.9

@@ -15,7 +15,7 @@ from poqi_core.messages.message_types import Evidence, Message, Relay, SignedPre
 from poqi_core.messages.prediction import Label, labels_of
 from poqi_core.node.state import NodeState, finished
 from poqi_core.properties import Property
-from poqi_core.protocols.hardened import leader_of
+from poqi_core.protocols.protocol_choice import leader_of
 from poqi_core.runs.run import Run
 
 

@@ -36,7 +36,7 @@ from poqi_core.messages.message_types import (
 from poqi_core.messages.prediction import LabelOrBatch, labels_of
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import Settled
-from poqi_core.protocols.hardened import leader_of
+from poqi_core.protocols.protocol_choice import leader_of
 from poqi_core.runs.possible_events import ExecutedStep
 
 

@@ -29,7 +29,7 @@ from poqi_core.messages.message_types import (
     SignedPrediction,
 )
 from poqi_core.node.state import NodeState, finished
-from poqi_core.protocols.hardened import leader_of
+from poqi_core.protocols.protocol_choice import leader_of
 from poqi_core.protocols.running_timers import added_timers, time_out
 from poqi_core.runs.endless_runs import (
     GlobalState,

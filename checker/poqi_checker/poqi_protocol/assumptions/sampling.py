@@ -54,7 +54,7 @@ from poqi_core.misbehaviour import without_reward
 from poqi_core.node.message_validity import returns_to_sender
 from poqi_core.node.state import NodeState, awaited_sample, finished, initial
 from poqi_core.node.step_outputs import Decided, Output, Send
-from poqi_core.protocols.hardened import leader_of
+from poqi_core.protocols.protocol_choice import leader_of
 from poqi_core.protocols.running_timers import added_timers, collection_timer, round_end, time_out
 
 LABELS = 3

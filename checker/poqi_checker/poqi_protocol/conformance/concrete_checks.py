@@ -14,8 +14,8 @@ from poqi_core.messages.message_types import SignedPrediction
 from poqi_core.messages.prediction import Batch
 from poqi_core.messages.valid_evidence import is_quorum
 from poqi_core.node.state import initial
-from poqi_core.protocols.hardened import leader_of
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
+from poqi_core.protocols.protocol_choice import leader_of
 
 _LARGEST_LABEL = (1 << 31) - 1
 """Termination is promised for the labels up to this one."""

@@ -24,7 +24,7 @@ from poqi_core.messages.message_types import (
 from poqi_core.messages.prediction import ABSTAINS, Batch, LabelOrBatch, Prediction, Softmax
 from poqi_core.messages.quoted_signatures import Statement, quoted
 from poqi_core.node.state import Answered, BallotLog, BroadcastLog, NodeState
-from poqi_core.protocols.hardened import leader_of
+from poqi_core.protocols.protocol_choice import leader_of
 
 Item = TypeVar("Item")
 

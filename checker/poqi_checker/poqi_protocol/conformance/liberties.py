@@ -7,7 +7,7 @@ stand for all.  They cover no such step.  The executor reads this module.
 from poqi_checker.poqi_protocol.conformance.ballots import own_commit_in_proof
 from poqi_checker.poqi_protocol.conformance.invariant import Obligations, Signatures
 from poqi_checker.poqi_protocol.conformance.obligations import Transition
-from poqi_core.protocols.hardened import leader_of
+from poqi_core.protocols.protocol_choice import leader_of
 
 READS_REWARDS = "reads the rewards outside of compute_outcome"
 OTHER_LEADER = "may take another leader than Config.leader names"

@@ -30,7 +30,7 @@ from poqi_core.messages.message_types import (
     author,
 )
 from poqi_core.node.state import BallotLog, NodeState, initial
-from poqi_core.protocols.hardened import leader_of
+from poqi_core.protocols.protocol_choice import leader_of
 from poqi_core.protocols.running_timers import round_end, time_out
 from poqi_core.step import step
 

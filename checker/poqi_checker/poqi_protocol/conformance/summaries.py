@@ -60,8 +60,7 @@ from poqi_core.messages.prediction import LabelOrBatch
 from poqi_core.node.node_in_step import Node
 from poqi_core.node.reasons_to_ignore import Reason
 from poqi_core.node.state import NodeState, awaited_sample
-from poqi_core.protocols.hardened import leader_of
-from poqi_core.protocols.protocol_choice import protocol_of
+from poqi_core.protocols.protocol_choice import leader_of, protocol_of
 from poqi_core.protocols.running_timers import collection_timer, time_out
 
 HANDLE = "_handle"
