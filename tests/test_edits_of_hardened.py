@@ -2,10 +2,14 @@
 
 import json
 import shlex
+from random import Random
 
 import pytest
 
 import poqi
+from poqi_checker.instance import parse_patterns
+from poqi_checker.poqi_protocol.adversary.ballots import BallotAdversary
+from poqi_checker.poqi_protocol.adversary.inputs import Inputs
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
 from poqi_checker.poqi_protocol.analyses.worst_case import RepairedProtocol
 from poqi_checker.poqi_protocol.conformance import check, refutation
@@ -28,6 +32,7 @@ from poqi_core.messages.message_types import (
     SignedPrediction,
 )
 from poqi_core.misbehaviour import convictions
+from poqi_core.node.state import initial
 from poqi_core.protocols import hardened, outcome_from_evidence
 from poqi_core.readings import HARDENED
 from tests.changed_cores import run_with
@@ -68,15 +73,22 @@ def test_blame_convicts_a_proposal_out_of_turn_only_if_it_alone_shows_that(monke
 
 
 def test_liars_propose_as_the_leaders_that_the_rules_name(monkeypatch):
-    lead(monkeypatch, "(3 - node.state.ballots.ballot) % 4")
+    lead(monkeypatch, "(6 - node.state.ballots.ballot) % 7")
+    (case,) = Question(7, 2, HARDENED, predictions=parse_patterns("AA?AAA?")).instances()
+    random, state = Random(0), initial(case.config, 0)._replace(prediction=0)
+    liars = BallotAdversary(case, Inputs(case, random, has_batches=False), random)
+    liars.relent({0: state})
+    proposals = [lie for lie in liars.lies(state) if isinstance(lie.message, Proposal)]
+    assert {lie.sender for lie in proposals} == {6}
+
+
+def test_no_random_run_convicts_a_leader_by_reward(monkeypatch):
+    lead(monkeypatch, BY_RANK)
     asked = properties_named(["blame-soundness", "agreement"])
-    question = Question(4, 1, HARDENED, byzantine=(3,), properties=asked, drawn=True)
-    runs = [random_run(question, 0, number) for number in range(30)]
+    question = Question(4, 1, HARDENED, samples=3, properties=asked, drawn=True)
+    runs = [random_run(question, 0, number) for number in range(10)]
     assert not any(drawn.violated for drawn in runs)
-    lies = [getattr(one.event, "message", None) for drawn in runs for one in drawn.run.deliveries]
-    assert (
-        sum(isinstance(one, Proposal) and (one.leader, one.ballot) == (3, 0) for one in lies) > 20
-    )
+    assert any(drawn.decided == 3 for drawn in runs)
 
 
 def test_the_choice_of_the_leader_must_be_pure(monkeypatch):

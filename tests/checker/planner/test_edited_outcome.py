@@ -18,6 +18,7 @@ from poqi_checker.poqi_protocol.conformance import explanation
 from poqi_checker.poqi_protocol.evidence import walks
 from poqi_checker.poqi_protocol.planner import edited_outcome, proof, termination
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
+from poqi_checker.poqi_protocol.planner.searches import with_true_symmetry
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.question import Question, properties_named
 from poqi_core.history import Facet
@@ -103,6 +104,28 @@ def test_a_walk_finds_a_violation_before_any_proof(monkeypatch, proved_steps):
     (entry,) = asked = properties_named(["decided-validity"])
     (result,) = answer(Question(4, 1, HARDENED, properties=asked), Limits(shortest_work=0)).results
     assert violates(result.run, entry)
+
+
+@pytest.mark.parametrize(
+    ("options", "is_walked"),
+    [
+        ({}, True),
+        ({"ballots": 1}, True),
+        ({"adversary_evidence": 2}, False),
+        ({"engine": "full"}, False),
+    ],
+)
+def test_no_walk_goes_beyond_the_lies_or_the_engine_that_were_asked(options, is_walked):
+    question = Question(4, 1, HARDENED, **options)
+    assert (edited_outcome.obstacle_to_walks(question, question.properties[0]) is None) == is_walked
+
+
+@pytest.mark.slow  # Tests the symmetry of labels.
+def test_labels_are_not_renamed_for_an_edited_outcome_of_views(monkeypatch):
+    question = Question(4, 1, replace(HARDENED, outcome="vote"))
+    assert with_true_symmetry(question).instances_count == 4 * 4
+    edit(monkeypatch, outcome_from_evidence, "_decide_by_views", "+= earned", "+= 2 * earned")
+    assert with_true_symmetry(question).instances_count == 4 * 8
 
 
 @pytest.mark.slow  # Proves the outcome.

@@ -84,6 +84,26 @@ def test_an_outcome_can_fail_before_any_formula(module, name, prover, monkeypatc
     assert check.wrong_outcome(of_size(4)).reason == "fails"
 
 
+@pytest.mark.parametrize(
+    ("config", "edited", "is_other"),
+    [
+        *[(of_size(8), True, False), (of_size(9), True, True), (of_size(9), False, False)],
+        *[(of_size(4, VOTE), True, True), (of_size(4, VOTE), False, False)],
+    ],
+)
+def test_an_edited_outcome_counts_only_if_it_is_proved_at_its_size(
+    config, edited, is_other, prover
+):
+    prover.edited = edited
+    assert check.has_other_outcome(config) == is_other
+
+
+def test_no_outcome_is_proved_total_for_more_than_eight_nodes(prover):
+    assert check.partial_outcome(of_size(8)) is None
+    assert {(kind.config.nodes, kind.any_winner) for kind in prover.asked} == {(8, True), (4, True)}
+    assert "only up to N=8" in check.partial_outcome(of_size(9)).reason
+
+
 @pytest.mark.parametrize(("edited", "proofs"), [(False, 2), (True, 5)])
 def test_edited_rules_are_proved_with_as_many_proofs_as_they_keep(edited, proofs, prover):
     prover.edited = edited

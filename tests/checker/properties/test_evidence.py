@@ -10,6 +10,7 @@ from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol.evidence import engine as evidence_engine
 from poqi_checker.poqi_protocol.planner import methods
+from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.question import Question
 from poqi_core.config import Config
 from poqi_core.messages.message_types import Evidence
@@ -170,7 +171,7 @@ def test_a_proof_hides_no_wrong_outcome(monkeypatch: pytest.MonkeyPatch) -> None
         monkeypatch.setattr(user, "compute_outcome", wrong)
     found = answer(question)
     assert found.verdict.value == "violated"
-    assert found.forbidden_step is not None
+    assert violates(found.results[0].run, question.properties[0])
 
 
 @pytest.mark.slow  # Runs a search.

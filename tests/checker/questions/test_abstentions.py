@@ -9,6 +9,7 @@ import pytest
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.adversary.inputs import draw_instance
+from poqi_checker.poqi_protocol.planner import edited_outcome
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_checker.question import Question, properties_named
@@ -61,15 +62,14 @@ def test_an_edit_that_needs_an_honest_abstention_does_not_hold(has_runs, monkeyp
     )
     if not has_runs:
         monkeypatch.setattr(RandomRuns, "play", lambda *_: None)
+        monkeypatch.setattr(edited_outcome, "draw_walks", lambda *_: ())
     asked = properties_named(["decided-validity"])
     question = Question(3, 1, SYNCHRONOUS, "rounds", properties=asked)
     found = answer(question, Limits(shortest_work=0))
     (result,) = found.results
-    if has_runs or found.forbidden_step is None:
-        assert result.verdict.value == "violated"
-        assert "_" in result.predictions[0]
-        assert (result.method is CheckMethod.RANDOM_RUN) == has_runs
-    assert result.verdict.value != "holds"
+    assert result.verdict.value == "violated"
+    assert "_" in result.predictions[0]
+    assert (result.method is CheckMethod.RANDOM_RUN) == has_runs
 
 
 @pytest.mark.slow  # Runs a search.

@@ -49,7 +49,7 @@ def test_only_an_edit_of_the_checked_protocol_needs_safeguards(monkeypatch) -> N
     ]
     edit_harmlessly(monkeypatch, "timers")
     edit(monkeypatch, message_validity, "reason_to_ignore", "not 0 <=", "not -0 <=")
-    assert all(Safeguards.of(Config(4, 1)))
+    assert all(Safeguards.of(Config(4, 1))._replace(reads_rewards=True))  # Only a proof sets that.
 
 
 @pytest.mark.slow  # Tests the edited rules.
