@@ -1,5 +1,7 @@
 """A slide with arrows names its rounds and decisions, and its legend has only what is drawn."""
 
+import colorsys
+import re
 import xml.etree.ElementTree as ElementTree
 from dataclasses import replace
 
@@ -95,3 +97,16 @@ def test_the_decisions_of_one_step_are_read_from_the_top_on_both_sides_of_a_lane
     slide = slide_of(trace, steps, describe_steps(trace, steps), Cause(), []).document()
     tags = [tag.find("{*}text") for tag in shapes(slide, "decision")]
     assert [tag.text[-1] for tag in sorted(tags, key=lambda tag: int(tag.get("y")))] == [*"CACB"]
+
+
+def test_no_label_has_nearly_the_colour_of_a_fault() -> None:
+    page = poqi_traces.html(by_name()["forged final"].trace())
+
+    def list_hues(name: str) -> list[float]:
+        colours = map(bytes.fromhex, re.findall(rf"--{name}: #(\w{{6}})", page))
+        return [360 * colorsys.rgb_to_hsv(*colour)[0] for colour in colours]
+
+    # There is a light theme and a dark one.
+    faults, inks = list_hues("faulty"), list_hues(r"ink\d")
+    assert (len(faults), len(inks)) == (2, 8)
+    assert min(abs((ink - fault + 180) % 360 - 180) for ink in inks for fault in faults) > 40
