@@ -85,11 +85,22 @@ def edited_rules(agree_on: str | None = None) -> tuple[str, ...]:
     With the reading ``agree_on`` of a protocol, the files that only others run are left out.  The
     core is compared once, and again only after one of its objects was replaced.
     """
-    with _comparing:
-        if not _compare_core().is_current():
-            _compare_core.cache_clear()
-        edits = _compare_core().edits
-    return tuple(edit for edit in edits if is_run_by(edit, agree_on))
+    return tuple(edit for edit in _compare_present_core().edits if is_run_by(edit, agree_on))
+
+
+def digest_edits(agree_on: str | None = None) -> str:
+    """Return what tells these edits from others at the same places; "" without any.
+
+    It covers the text of the files, and so not what is replaced in memory.
+    """
+    edits = _compare_present_core().edits
+    own = [(place, digest) for place, digest in edits.items() if is_run_by(place, agree_on)]
+    return digest_text(repr(own)) if own else ""
+
+
+def has_edited_outcome_file() -> bool:
+    """Return whether an edit is in a file that computes labels from evidence."""
+    return any(edit.partition(":")[0] in _OUTCOME_FILES for edit in edited_rules())
 
 
 def is_run_by(edit: str, agree_on: str | None) -> bool:
@@ -161,14 +172,16 @@ class _Comparison:
         shipped = read_shipped_digests()
         modules = {file: _import_file(file) for file in shipped}
         outdated = find_outdated_imports()
-        edits = set[str]()
+        edits = dict[str, str]()
         for file, module in modules.items():
             if module is None or module.__name__ in outdated:
-                edits.add(file)
-            if module is not None:
-                parts = self._find_edited_parts(module, shipped[file])
-                edits.update(f"{file}:{part}" if part else file for part in parts)
-        self.edits = tuple(sorted(edits))
+                edits[file] = ""
+            if module and (parts := [*self._find_edited_parts(module, shipped[file])]):
+                syntax = digest_syntax(source.module_source(vars(module)))
+                for part in parts:
+                    edits[f"{file}:{part}" if part else file] = syntax.get(part, "")
+        self.edits = dict(sorted(edits.items()))
+        """The place of each edit -> the digest of its syntax."""
         self._contents = list(map(unwatched_member, self._read_contents()))
 
     def is_current(self) -> bool:
@@ -223,6 +236,13 @@ class _Comparison:
 @cache
 def _compare_core() -> _Comparison:
     return _Comparison()
+
+
+def _compare_present_core() -> _Comparison:
+    with _comparing:
+        if not _compare_core().is_current():
+            _compare_core.cache_clear()
+        return _compare_core()
 
 
 _comparing = threading.RLock()

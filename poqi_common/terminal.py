@@ -8,8 +8,9 @@ import select
 import shutil
 import sys
 import textwrap
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from contextlib import suppress
+from math import ceil
 from typing import TYPE_CHECKING, TextIO
 
 from poqi_common.errors import CommandError, Exit
@@ -24,6 +25,9 @@ _WITHOUT_TERMINAL = 96
 _COLOURS = {"holds": 32, "proved": 32, "violated": 31, "refuted": 31, "undetermined": 33}
 """Verdict -> ANSI colour code."""
 
+_ESCAPE = re.compile(r"\x1b\[\d+m")
+"""Pattern for the codes of colours, which take no room."""
+
 _VERDICT = re.compile(rf"^(\s*\S+ {{2,}})({'|'.join(_COLOURS)})\b", re.M)
 """Pattern for a property name followed by its verdict, used to colour the verdict."""
 
@@ -31,6 +35,27 @@ _VERDICT = re.compile(rf"^(\s*\S+ {{2,}})({'|'.join(_COLOURS)})\b", re.M)
 def columns() -> int:
     """Return the width of the terminal, in characters."""
     return shutil.get_terminal_size((_WITHOUT_TERMINAL, 0)).columns
+
+
+SCREEN_ROWS = 23
+"""The rows of a small screen that are left above the next prompt."""
+
+
+def fits_screen(*paragraphs: str) -> bool:
+    """Return whether paragraphs, with an empty line between them, fit a small screen."""
+    lines = _ESCAPE.sub("", join_paragraphs(paragraphs)).split("\n")
+    width = columns()
+    return sum(max(1, ceil(len(line) / width)) for line in lines) <= SCREEN_ROWS
+
+
+def end_with(answer: str, remarks: str) -> str:
+    """Return ``answer`` and then ``remarks``; the reverse if these would push it off the screen."""
+    return join_paragraphs((answer, remarks) if fits_screen(answer, remarks) else (remarks, answer))
+
+
+def join_paragraphs(paragraphs: Iterable[str]) -> str:
+    """Put an empty line between the paragraphs that have any text."""
+    return "\n\n".join(filter(None, paragraphs))
 
 
 _CONTROLS = re.compile(

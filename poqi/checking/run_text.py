@@ -8,8 +8,8 @@ from typing import TextIO
 import poqi_traces
 from poqi_common.output import STANDARD_STREAM, stream_for_answer
 from poqi_common.progress import TaskProgress
-from poqi_common.terminal import columns, fitted, has_colours
-from poqi_traces.text.run import ANSI, PLAIN, ROWS, Style, show_cause
+from poqi_common.terminal import SCREEN_ROWS, columns, fitted, has_colours
+from poqi_traces.text.run import ANSI, PLAIN, Style, show_cause
 
 _MOST_STEPS = 100
 """Beyond this length of a run, the test of its cause would take long for what nobody asked for."""
@@ -52,10 +52,10 @@ def run_before_table(trace: poqi_traces.Trace, table: str, trace_file: Path | No
 
 def cause_before_table(trace: poqi_traces.Trace, table: str) -> str:
     """Return the ``table`` of several properties, after the cause of a short run if both fit."""
-    if trace.steps > _MOST_STEPS or len(table.splitlines()) >= ROWS:
+    if trace.steps > _MOST_STEPS or len(table.splitlines()) > SCREEN_ROWS:
         return table
     whole = f"{show_cause(trace, terminal_style(), has_mechanism=False)}\n{table}"
-    return whole if len(whole.splitlines()) < ROWS else table
+    return whole if len(whole.splitlines()) <= SCREEN_ROWS else table
 
 
 def _fits_screen(text: str, stream: TextIO) -> bool:

@@ -258,7 +258,7 @@ def test_a_reason_names_labels_by_letters_and_nothing_else(conjunct: str, told: 
     assert poqi_traces.reason(replace(by_name()["two words"].trace(), breach=breach)) == told
 
 
-def test_a_file_of_a_core_that_was_edited_since_has_its_own_quorum(
+def test_a_file_of_a_core_that_was_edited_since_is_not_given_the_new_quorum(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     for name in ("forged final", "no lock"):
@@ -267,7 +267,8 @@ def test_a_file_of_a_core_that_was_edited_since_has_its_own_quorum(
         told = poqi_traces.show(trace)
         monkeypatch.undo()
         assert "This version of PoQI acts differently" in told
-        assert set(re.findall(r"quorum \D*?(\d)| of (\d) prepares", told)) == {("3", ""), ("", "3")}
+        assert "has 2 prepares" in " ".join(told.split())
+        assert not re.findall(r"quorum \D*?\d| of \d prepares", told)
 
 
 @pytest.mark.parametrize(

@@ -3,6 +3,7 @@
 import json
 from collections import namedtuple
 from collections.abc import Sequence
+from contextlib import nullcontext
 from dataclasses import dataclass, field, make_dataclass
 from decimal import Decimal
 from enum import Enum, Flag, IntEnum, auto
@@ -113,6 +114,41 @@ def test_a_field_of_any_usual_type_is_read_back_as_it_was() -> None:
         for value in values:
             text = json.dumps(encode(kind, kind(value)))
             assert decode(kind, parse(text), "vote") == kind(value), (hint, text)
+
+
+def test_a_member_is_also_read_by_the_value_that_earlier_releases_wrote() -> None:
+    mood = Enum("Mood", {"UNKNOWN": None, "CALM": "calm", "ODD": "CALM"})
+    assert encode(mood, mood.CALM) == "CALM"
+    assert [decode(mood, text, "") for text in ("calm", "CALM", "None")] == [mood.CALM] * 2 + [
+        mood.UNKNOWN
+    ]
+    with pytest.raises(TraceError, match="one of UNKNOWN, CALM, ODD"):
+        decode(mood, "angry", "")
+
+
+def _has_marked_variant(value: Json) -> bool:
+    """Return whether a variant holds a pair, a set, a mapping or a number without a record."""
+    if isinstance(value, list):
+        return any(map(_has_marked_variant, value))
+    if not isinstance(value, dict):
+        return False
+    inner = value.get("value") if "tag" in value else None
+    is_marked = isinstance(inner, dict) and any(name.startswith("#") for name in inner)
+    return is_marked or any(map(_has_marked_variant, value.values()))
+
+
+def test_itf_py_reads_every_field_but_those_that_the_manual_names() -> None:
+    random = Random(1)
+    drawn = [_draw(random, 1 + at % 3) for at in range(scaled(ci=60, soak=5000))]
+    for hint, values in [*LEAVES, *drawn]:
+        kind = _vote(hint)
+        for stored in (encode(kind, kind(value)) for value in values):
+            with (
+                pytest.raises(ValueError, match="#")
+                if _has_marked_variant(stored)
+                else nullcontext()
+            ):
+                itf_py.value_from_json(stored)
 
 
 def test_a_subclass_is_stored_only_if_it_equals_its_base() -> None:

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import replace
 
-from poqi_common.core_edits import edited_rules
+from poqi_common.core_edits import digest_edits, edited_rules
 from poqi_common.words import counted
 from poqi_core.properties import IN_TRACES, Property, property_named
 from poqi_core.runs.possible_events import DepartureError, ExecutedStep
@@ -11,7 +11,7 @@ from poqi_core.runs.run import Run
 from poqi_core.version import __version__
 from poqi_traces.common_order import Order
 from poqi_traces.itf.inferred_steps import inferred_steps
-from poqi_traces.itf.migrations import unknown_settings_error
+from poqi_traces.itf.migrations import ADDED_TYPES, unknown_settings_error
 from poqi_traces.ongoing import replay_steps
 from poqi_traces.other_rules import replay_deadlock_under, replay_under, with_other_rules
 from poqi_traces.poqi_run import PoqiRun, RecordedStep
@@ -60,8 +60,9 @@ def record(
     origin = Origin(__version__, profile, _one_line(scope), _one_line(command))
     run = replace(run, allows_early_samples=False)  # The trace allows them again if it has one.
     order = Order.COMMON if is_ordered else None
-    edits = edited_rules(run.config.readings.agree_on)
-    return Trace(run, breach, origin, tuple(snapshots), {}, own, order, edits)
+    agree_on = run.config.readings.agree_on
+    edits = edited_rules(agree_on), digest_edits(agree_on)
+    return Trace(run, breach, origin, tuple(snapshots), {}, own, order, *edits)
 
 
 def replay(
@@ -135,6 +136,8 @@ def _property_for(trace: Trace, run: Run, asked: str | Property | None) -> Prope
 
 
 def _replay_as_recorded(trace: Trace) -> tuple[ExecutedStep, ...]:
+    if added := trace.unknown_settings.get(ADDED_TYPES):
+        raise DepartureError(0, f"it has types that the present rules lack: {added}")
     if trace.unknown_settings:
         raise DepartureError(0, unknown_settings_error(trace.unknown_settings))
     name = None if trace.breach is None or trace.lacks_function else trace.breach.property

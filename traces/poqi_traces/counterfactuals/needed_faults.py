@@ -82,7 +82,7 @@ class Cause:
 def cause_of(recorded: RecordedSteps) -> Cause:
     """Test the faults of a recorded run, for a bounded amount of work."""
     trace, cause = recorded.trace, Cause()
-    if trace.breach is None or trace.lacks_function or recorded.departure is not None:
+    if trace.breach is None or trace.lacks_function or recorded.is_inferred:
         return cause
     entry = trace.violated_property
     if entry.when_stuck and entry.of_lost is None and not steps_of_loop(trace.run):

@@ -17,6 +17,7 @@ from poqi_traces.counterfactuals.needed_faults import cause_of
 from poqi_traces.drawings.diagram import HEAD, Drawing, SequenceDiagram, as_html, asset
 from poqi_traces.drawings.slide import slide_of
 from poqi_traces.itf.legacy_steps import recorded_steps
+from poqi_traces.itf.unknown_rules import knows_rules
 from poqi_traces.text.names import in_own_names
 from poqi_traces.text.run import COMMAND, meaning, opening, run_settings
 from poqi_traces.text.steps import Step, learned_in_view, summary
@@ -51,8 +52,11 @@ def html(trace: Trace, *, everything: bool = False) -> str:
     faults = cause_of(executed)
     outcome, why, views = opening(trace, executed.steps, drawn.steps, faults)
     cause = [*filter(None, (outcome, why, promised, executed.caveat))]
+    slide = ""
+    if knows_rules(trace.run.config):
+        slide = slide_of(trace, executed.steps, drawn.steps, faults, ()).in_a_page()
     above = [
-        slide_of(trace, executed.steps, drawn.steps, faults, ()).in_a_page(),
+        slide,
         *(f"<p>{as_html(sentence)}</p>" for sentence in cause),
         *_folded("What happens, in words", (f"<p>{as_html(view)}</p>" for view in views)),
         *_folded("What the words mean", _explained(" ".join([*cause, *views]))),

@@ -24,6 +24,7 @@ from poqi_traces.drawings.endless import endless_slide
 from poqi_traces.drawings.frame import CHARACTER, INKS, MARGIN, Frame, Slide, tag
 from poqi_traces.drawings.overview import Overview
 from poqi_traces.itf.legacy_steps import recorded_steps
+from poqi_traces.itf.unknown_rules import knows_rules
 from poqi_traces.text.episodes import episodes, message_label
 from poqi_traces.text.explanation import stuck_nodes
 from poqi_traces.text.names import in_own_names
@@ -91,7 +92,8 @@ def svg(trace: Trace, *, everything: bool = False) -> str:
     cause = cause_of(executed)
     summary, why, _ = opening(trace, executed.steps, steps, cause)
     sentences = [summary, why, executed.caveat]
-    if everything:
+    # A slide sums up the run by its views, which only the recorded rules can tell.
+    if everything or not knows_rules(trace.run.config):
         drawn = Drawing(trace, executed.steps, everything=True)
         return svg_document(drawn, title(trace), [*sentences, executed.remark_on_edits])
     return slide_of(trace, executed.steps, steps, cause, sentences).document()

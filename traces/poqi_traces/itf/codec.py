@@ -9,8 +9,9 @@ rejected, and the error names their location in the file.
 """
 
 import json
-from collections.abc import Callable, Collection, Iterable, Mapping
-from contextlib import suppress
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from contextvars import ContextVar
 from dataclasses import fields, is_dataclass
 from decimal import Decimal
 from enum import Enum, Flag
@@ -26,7 +27,7 @@ from typing import NamedTuple, TypeAlias, TypeGuard, TypeVar, get_type_hints
 
 from poqi_core.messages.message_types import OPTIONAL
 from poqi_traces.itf.annotations import Form, form_of, name_of, tags_of
-from poqi_traces.trace import TraceError
+from poqi_traces.trace import AddedValue, TraceError
 
 T = TypeVar("T")
 
@@ -275,7 +276,7 @@ def _tagged(kinds: tuple[object, ...], value: object) -> Json:
     """Encode ``value`` as the member of a union that is its type, or else the first that fits."""
     tags = tags_of(kinds)
     exact = [tag for tag, kind in tags.items() if kind is type(value)]
-    for tag in exact or tags:
+    for tag in dict.fromkeys([*exact, *tags]):
         with suppress(_MisfitError):
             inner = _encoded(tags[tag], value)
             return {"tag": tag, "value": {"label": inner} if tag == "Label" else inner}
@@ -336,6 +337,37 @@ def _spelled(value: object) -> str:
         has_texts = all(isinstance(member.value, str) for member in type(value))
         return str(value.value) if has_texts else value.name
     return value.hex() if isinstance(value, bytes) else str(value)
+
+
+_added_types: ContextVar[set[str] | None] = ContextVar("added_types", default=None)
+
+
+@contextmanager
+def reading_added_types() -> Iterator[set[str]]:
+    """Let :func:`decode` take a variant that no union has for an :class:`.AddedValue`.
+
+    The set gets the names of these variants.
+    """
+    added: set[str] = set()
+    token = _added_types.set(added)
+    try:
+        yield added
+    finally:
+        _added_types.reset(token)
+
+
+def _in_short(value: Json) -> str:
+    """Spell a value of an unknown type, without the wrappers of the format."""
+    match value:
+        case {"#bigint": inner} | {"#tup": inner} | {"#set": inner} | {"#map": inner}:
+            return _in_short(inner)
+        case {"tag": _, "value": inner}:
+            return _in_short(inner)
+        case dict():
+            return ", ".join(f"{name}={_in_short(part)}" for name, part in value.items())
+        case list():
+            return f"[{', '.join(map(_in_short, value))}]"
+    return "" if value == "U_OF_UNIT" else str(value)
 
 
 def decode(kind: type[T], value: Json, path: str) -> T:
@@ -408,6 +440,10 @@ def _variant(kinds: tuple[object, ...], value: Json, path: str) -> object:
     tags = tags_of(kinds)
     given = check_fields(value, ("tag", "value"), path)
     tag, inner = given["tag"], given["value"]
+    added = _added_types.get()
+    if added is not None and isinstance(tag, str) and tag not in tags and tag.isidentifier():
+        added.add(tag)
+        return AddedValue(tag, as_line(_in_short(inner)))
     if not isinstance(tag, str) or tag not in tags:
         raise unexpected(f"{path}.tag", "one of " + ", ".join(tags), tag)
     if tag == "Label":
@@ -488,7 +524,11 @@ def _from_text(hint: object, text: Json, path: str) -> object:
         read, expected = lambda text: hint(_whole_number(text)), f"flags of {hint.__name__}"
     elif isinstance(hint, type) and issubclass(hint, Enum):
         members = {_spelled(member): member for member in hint}
-        read, expected = members.__getitem__, "one of " + ", ".join(members)
+        # Up to 0.20.0, a member was written by its value also if not all values are texts.
+        known = {str(member.value): member for member in hint} | members
+        if isinstance(text, str) and text in known:
+            return known[text]
+        raise unexpected(path, "one of " + ", ".join(members), text)
     elif hint in _TEXTS:
         read, expected = _TEXTS[hint]
     else:

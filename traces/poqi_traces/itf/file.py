@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import BinaryIO, NamedTuple, TypeVar
 
 from poqi_common.output import MARK
+from poqi_common.words import first_of
 from poqi_core.config import Config
 from poqi_core.messages.prediction import Label
 from poqi_core.node.state import NodeState, awaited_sample
@@ -37,10 +38,12 @@ from poqi_traces.itf.codec import (
     has_too_many_containers,
     outline,
     parse,
+    reading_added_types,
     unexpected,
     written,
 )
 from poqi_traces.itf.migrations import (
+    ADDED_TYPES,
     NOT_READINGS,
     OLDEST,
     SCHEMA,
@@ -85,6 +88,10 @@ _LONGEST_SETTING = 100
 """The maximum combined length of an unknown setting's name and value, in characters."""
 
 
+class _EditedTypesError(TraceError):
+    """The states of edited rules cannot be read, which need not mean that the file is damaged."""
+
+
 class ExcerptSamples(NamedTuple):
     """The first sample of a run that is cut out of an evaluation, and the one that is judged."""
 
@@ -123,6 +130,7 @@ class Header(NamedTuple):
     excerpt: ExcerptSamples | None = None
     order: Order | None = None
     edited_rules: tuple[str, ...] = ()
+    digest_of_edits: str = ""
 
 
 def is_too_large(run: Run) -> bool:
@@ -214,6 +222,7 @@ def _header_of(trace: Trace) -> Header:
         promise=None if trace.own_property is None else as_line(trace.own_property.meaning),
         order=trace.recorded_order,
         edited_rules=trace.edited_rules,
+        digest_of_edits=trace.digest_of_edits,
     )
 
 
@@ -269,6 +278,8 @@ def _read(stream: BinaryIO, name: str, read_text: Callable[[str], AnyTrace]) -> 
         return read_text(data.decode("utf-8"))
     except UnicodeDecodeError as error:
         raise TraceError(f"{name} is not a trace file: byte {error.start} is not UTF-8") from None
+    except _EditedTypesError as error:
+        raise TraceError(f"{name} is {error}") from None
     except TraceError as error:
         raise TraceError(f"{name} is not a trace of PoQI: {error}") from None
 
@@ -293,7 +304,9 @@ def from_text(text: str) -> Trace:
     states = document["states"]
     if not isinstance(states, list) or not states:
         raise unexpected("states", "a list with at least one state", states)
-    snapshots = tuple(decode(Snapshot, state, f"states[{at}]") for at, state in enumerate(states))
+    snapshots, added = _read_states(states, header)
+    if added:
+        unknown[ADDED_TYPES] = first_of(sorted(added), 3)
     for at, snapshot in enumerate(snapshots):
         _check(snapshot, snapshots[0], header.nodes, f"states[{at}]")
     deliveries = tuple(shot.delivery for shot in snapshots[1:] if shot.delivery is not None)
@@ -304,9 +317,29 @@ def from_text(text: str) -> Trace:
     if header.violated is not None and header.promise is not None:
         own = stored_property(header.violated.property, header.promise)
     run = replace(_with_start(run, header, snapshots[0].nodes), deliveries=deliveries)
-    return Trace(
-        run, header.violated, origin, snapshots, unknown, own, header.order, header.edited_rules
-    )
+    edits = header.edited_rules, header.digest_of_edits
+    return Trace(run, header.violated, origin, snapshots, unknown, own, header.order, *edits)
+
+
+def _read_states(states: Sequence[Json], header: Header) -> tuple[tuple[Snapshot, ...], set[str]]:
+    """Return the states, and the names of the types in them that only edited rules have.
+
+    Raises:
+        TraceError: the states do not fit the types of the present rules.
+    """
+    snapshots = (decode(Snapshot, state, f"states[{at}]") for at, state in enumerate(states))
+    if not header.edited_rules:
+        return tuple(snapshots), set()
+    try:
+        with reading_added_types() as added:
+            return tuple(snapshots), added
+    except TraceError as error:
+        breach = header.violated
+        found = "" if breach is None else f"; it says that {breach.property} is violated"
+        raise _EditedTypesError(
+            f"a run of edited rules ({first_of(header.edited_rules, 3)}){found}.  Its states do "
+            f"not fit the types of your poqi_core, so read it with that edit: {error}"
+        ) from None
 
 
 def _with_start(run: Run, header: Header, states: Mapping[int, NodeState]) -> Run:

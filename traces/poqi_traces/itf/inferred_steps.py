@@ -48,7 +48,7 @@ def inferred_steps(trace: Trace) -> list[ExecutedStep]:
         if outputs is None or (
             has_record and extend_record(shown, outputs, after, EVERY_FACET) != record
         ):
-            outputs = tuple(_outputs_from_records(shown, record))
+            outputs = tuple(outputs_from_records(shown, record))
             guessed.add(len(steps))
         steps.append(ExecutedStep(delivery, before, after, outputs, record))
     if trace.unknown_settings.keys() - NOT_READINGS:
@@ -121,7 +121,7 @@ def _outputs_today(
     return outputs if reached == after else None
 
 
-def _outputs_from_records(before: Record, after: Record) -> Iterator[Output]:
+def outputs_from_records(before: Record, after: Record) -> Iterator[Output]:
     """Yield outputs that explain how the record of a node changed."""
     for basis in after.evidence[len(before.evidence) :]:
         yield Settled(*basis)

@@ -76,7 +76,12 @@ For example, ``collect=own`` is now called ``collect=1``.
 """
 
 # ``loop`` is the step at which the cycle of a lasso begins.
-NOT_READINGS = frozenset({"profile", "network", "fault", "partition", "property", "loop"})
+ADDED_TYPES = "added types"
+"""The entry of ``Trace.unknown_settings`` that lists the types which only edited rules have."""
+
+NOT_READINGS = frozenset(
+    {"profile", "network", "fault", "partition", "property", "loop", ADDED_TYPES}
+)
 """The settings in ``Trace.unknown_settings`` that are not ``--reading`` options."""
 
 

@@ -10,6 +10,7 @@ import textwrap
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
+from poqi_common.terminal import SCREEN_ROWS
 from poqi_common.words import briefly, counted, first_of
 from poqi_core.history import Record
 from poqi_core.messages.prediction import ABSTAINS
@@ -21,6 +22,7 @@ from poqi_traces.common_order import Order
 from poqi_traces.counterfactuals.needed_faults import SHORT, Cause, cause_of
 from poqi_traces.itf.legacy_steps import recorded_steps
 from poqi_traces.itf.migrations import NOT_READINGS
+from poqi_traces.itf.unknown_rules import knows_rules
 from poqi_traces.text.cause import cause_in_words
 from poqi_traces.text.crashes import NodeCrash, find_crashes
 from poqi_traces.text.episode_sentences import sentences
@@ -85,6 +87,8 @@ def opening(
     trace: Trace, executed: Sequence[ExecutedStep], steps: Sequence[Step], cause: Cause
 ) -> tuple[str, str, list[str]]:
     """Return the cause of the violation, why it works, and for a long run each view's sentence."""
+    if not knows_rules(trace.run.config):
+        return violation_summary(trace, cause), "", []
     is_long = trace.breach is not None and sum(step.needed for step in steps) > SHORT
     views = sentences(trace, episodes(trace, executed, steps) if is_long else [])
     why = in_own_names(explanation(trace, executed, steps), trace.run)
@@ -131,9 +135,10 @@ _ORDERS = {
 def run_settings(trace: Trace) -> dict[str, str]:
     """Return the settings of a run as ``{name: text}``, omitting empty ones."""
     run, config = trace.run, trace.run.config
+    quorum = f", quorum {config.quorum}" if knows_rules(config) else ""
     known = {
         "property": "" if trace.breach is None else f"{trace.breach.property}: {meaning(trace)}",
-        "nodes": f"N = {config.nodes}, f = {config.faults}, quorum {config.quorum}",
+        "nodes": f"N = {config.nodes}, f = {config.faults}{quorum}",
         "Byzantine" if run.fault.forges else "faulty": _faulty(trace),
         "predictions": ", ".join(
             briefly([pattern(predicted, config.nodes) for predicted in run.predicted])
@@ -224,9 +229,6 @@ def _readings(trace: Trace) -> str:
     return f"profile {trace.profile_name}" + (f", but {', '.join(changed)}" if changed else "")
 
 
-ROWS = 24
-"""The rows of a small screen; the next prompt takes one of them."""
-
 _KEY = 14
 """The width of the column with the names of settings, in characters."""
 
@@ -270,6 +272,11 @@ def describe_steps(trace: Trace, executed_steps: Sequence[ExecutedStep]) -> tupl
 
 def steps_in_letters(trace: Trace, executed_steps: Sequence[ExecutedStep]) -> tuple[Step, ...]:
     """Describe every step of ``trace`` with letters for labels, given the steps of its replay."""
+    if not knows_rules(trace.run.config):  # Only the rules know which step needs which other.
+        return tuple(
+            describe_step(trace.run, index, executed, needed=True)._replace(sent=())
+            for index, executed in enumerate(executed_steps)
+        )
     # A crash works by what it prevents, and so lies outside the causal past of the violation.
     crashes = (crash.step for crash in find_crashes(trace.run, executed_steps))
     needed = {*steps_behind_violation(trace, executed_steps), *crashes}
@@ -311,7 +318,7 @@ def show(
     head = list(_opening_lines(trace, outcome, why, views, executed.caveat, style))
     if brief:
         rules = style.wrapped("", "", executed.remark_on_edits)
-        if views and len(head) + len(rules) >= ROWS:
+        if views and len(head) + len(rules) > SCREEN_ROWS:
             head += ["", *_opening_lines(trace, outcome, why, [], "", style)]
         return "\n".join([*head, *rules]) + "\n"
     shown = [step for step in steps if step.needed or everything]

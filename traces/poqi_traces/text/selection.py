@@ -13,6 +13,7 @@ from poqi_core.history import EVERY_FACET, Record, extend_record
 from poqi_core.messages.events import Crash, Received
 from poqi_core.node.step_outputs import AppliedRule
 from poqi_traces.itf.legacy_steps import recorded_steps
+from poqi_traces.itf.unknown_rules import knows_rules
 from poqi_traces.text.names import in_own_names, model_name
 from poqi_traces.text.run import Style, step_lines, steps_in_letters
 from poqi_traces.text.steps import Step, learned_in_view, message_in_words, node_in_words, summary
@@ -70,7 +71,7 @@ class Selection:
 
     def _cite(self, step: Step) -> list[str] | None:
         """Return the places in the paper of the rules that ``step`` applied; None if unknown."""
-        if self._recorded.departure is not None:
+        if self._recorded.is_inferred:
             return None
         outputs = self._recorded.steps[step.number - 1].outputs
         clauses = (output.clause for output in outputs if isinstance(output, AppliedRule))
@@ -103,6 +104,8 @@ class Selection:
             phrases.append(f"keeps {counted(len(state.early), 'message')} for later")
         if has_crashed:
             return *phrases, "has crashed", f"waits for {NOTHING}"
+        if not knows_rules(config):
+            return (*phrases,)
         return *phrases, f"waits for {waits_for(config, state)}"
 
     def fields(self) -> dict[str, object]:
@@ -111,7 +114,7 @@ class Selection:
         fields: dict[str, object] = {
             "node": self._node,
             "step": self._step,
-            "inferred": self._recorded.departure is not None,
+            "inferred": self._recorded.is_inferred,
             "steps": [{**step._asdict(), "rules": self._cite(step)} for step in self._steps],
             "states": [state._asdict() for state in states],
         }
@@ -122,7 +125,7 @@ class Selection:
     def _list_untaken(self) -> list[UntakenMessage]:
         """Return the messages that the selected node never took; none if sends are inferred."""
         node = self._list_nodes()[0]
-        if node not in self._trace.snapshots[0].nodes or self._recorded.departure is not None:
+        if node not in self._trace.snapshots[0].nodes or self._recorded.is_inferred:
             return []
         return find_untaken(self._run, self._recorded.steps, node)
 
@@ -191,7 +194,7 @@ class Selection:
 
     def _heading(self, title: str, style: Style) -> Iterator[str]:
         yield from (style.painted(style.fact, line) for line in style.wrapped("", "", title))
-        if self._recorded.departure is not None:
+        if self._recorded.is_inferred:
             yield from style.wrapped("", "", self._recorded.caveat)
             yield from style.wrapped("", "", _INFERRED)
 

@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from typing import NamedTuple, assert_never
 
+from poqi_common.core_edits import has_edited_outcome_file
 from poqi_common.words import briefly, counted, inflected
 from poqi_core.bit_masks import nodes_of
 from poqi_core.config import Config
@@ -77,6 +78,7 @@ from poqi_core.node.step_outputs import (
 from poqi_core.protocols.protocol_choice import leader_of
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Delivery, Run
+from poqi_traces.itf.unknown_rules import knows_rules
 from poqi_traces.text.names import in_own_names
 from poqi_traces.text.words import (
     answer_in_words,
@@ -86,6 +88,7 @@ from poqi_traces.text.words import (
     letters,
     node_names,
 )
+from poqi_traces.trace import AddedValue
 
 
 def prediction_in_words(prediction: Prediction | Batch) -> str:
@@ -150,6 +153,8 @@ def message_in_words(message: Message, sender: int, *, in_letters: bool = False)
     ``in_letters`` gives evidence as in ``_AAB``.  Traces of a membership change store that text,
     and a replay compares it, so it must not change.
     """
+    if isinstance(message, AddedValue):
+        return str(message)
     spell = evidence_letters if in_letters else evidence_in_words
     if isinstance(message, LabelMessage) and getattr(message, "sample", UNNAMED) != UNNAMED:
         unnamed = message_in_words(replace(message, sample=UNNAMED), sender)
@@ -334,10 +339,10 @@ def changes(
     elif config.has_broadcast and before.sample == after.sample:
         yield from _in_the_broadcast(config, before, after)
     elif (before.view, before.sample) == (after.view, after.sample):
-        if before.prediction is None and config.primary(after.view) != after.node:
-            if after.prediction is not None:
-                primary = config.primary(after.view)
-                yield f"waits for node {primary}, the primary of view {after.view}"
+        has_classified = before.prediction is None and after.prediction is not None
+        primary = config.primary(after.view)
+        if has_classified and primary != after.node and knows_rules(config):
+            yield f"waits for node {primary}, the primary of view {after.view}"
         yield from _in_the_view(config, before, after)
     yield from briefly([*_facts(config, outputs)])
     yield from _view_or_sample(config, before, after)
@@ -349,36 +354,47 @@ def changes(
 def _in_the_view(config: Config, before: NodeState, after: NodeState) -> Iterator[str]:
     """Describe what the node has learned in a step that stays within one view."""
     old, new = before.log, after.log
-    is_primary = config.primary(after.view) == after.node
+    is_primary = knows_rules(config) and config.primary(after.view) == after.node
     if new.heard and not old.heard:
-        if is_primary:
+        if not knows_rules(config):
+            yield "agrees with the proposal" if new.agreed else "knows the proposal"
+        elif is_primary:
             yield f"is the primary of view {after.view} and proposes"
         else:
             yield "agrees with the proposal" if new.agreed else "has another label"
     if new.objected and not old.objected:
         yield "votes against the primary"
     if new.objectors != old.objectors:
-        yield (
-            f"has {new.objectors.bit_count()} of {config.objections_needed} view-change votes, "
-            f"from {node_names(nodes_of(new.objectors))}"
-        )
+        votes = _count(config, new.objectors, config.objections_needed, "view-change vote")
+        yield f"has {votes}, from {node_names(nodes_of(new.objectors))}"
     if not is_primary or not new.prepared:
         yield from _collected(config, old, new)
     for label, final_label in new.prepared:
         if (label, final_label) not in old.prepared:
             yield f"prepares {labels_in_words(label, final_label)}"
-    yield from _tallied("prepares", config, old.prepares, new.prepares)
+    yield from _tallied("prepare", config, old.prepares, new.prepares)
     for final_label in new.committed:
         if final_label not in old.committed:
-            yield f"has a quorum of prepares ({config.quorum}) and commits {letter(final_label)}"
-    yield from _tallied("commits", config, old.commits, new.commits)
+            yield _commits(config, letter(final_label))
+    yield from _tallied("commit", config, old.commits, new.commits)
 
 
 def _collected(config: Config, old: ViewLog, new: ViewLog) -> Iterator[str]:
     if new.collected_from != old.collected_from and new.collected_from.bit_count() > 1:
-        wanted = "" if config.collect is None else f" of {config.collect}"
-        senders = nodes_of(new.collected_from)
-        yield f"has {len(senders)}{wanted} predictions of its label ({node_names(senders)})"
+        predictions = _count(config, new.collected_from, config.collect, "prediction")
+        yield f"has {predictions} of its label ({node_names(nodes_of(new.collected_from))})"
+
+
+def _count(config: Config, senders: int, needed: int | None, noun: str) -> str:
+    """Count messages, such as ``2 of 3 commits``; only ``2 commits`` without a known threshold."""
+    if needed is None or not knows_rules(config):
+        return counted(senders.bit_count(), noun)
+    return f"{senders.bit_count()} of {needed} {noun}s"
+
+
+def _commits(config: Config, what: str) -> str:
+    why = f"has a quorum of prepares ({config.quorum}) and " if knows_rules(config) else ""
+    return f"{why}commits {what}"
 
 
 def _tallied(
@@ -396,7 +412,7 @@ def _tallied(
 def _votes(config: Config, kind: str, what: str, senders: int) -> str:
     """Describe progress towards a quorum, such as "has 2 of 3 commits for A (nodes 0 and 1)"."""
     nodes = node_names(nodes_of(senders))
-    return f"has {senders.bit_count()} of {config.quorum} {kind} for {what} ({nodes})"
+    return f"has {_count(config, senders, config.quorum, kind)} for {what} ({nodes})"
 
 
 _RULES = {
@@ -415,7 +431,9 @@ def _facts(config: Config, outputs: Sequence[Output]) -> Iterator[str]:
         match output:
             case Decided():
                 why = _RULES[output.rule]
-                if output.rule is DecisionRule.CONSENSUS and config.counts_votes:
+                if not knows_rules(config) or (config.uses_evidence and has_edited_outcome_file()):
+                    why = ""
+                elif output.rule is DecisionRule.CONSENSUS and config.counts_votes:
                     why = ", the label with most votes"
                 elif (
                     output.rule is DecisionRule.CONSENSUS
@@ -439,7 +457,8 @@ def _facts(config: Config, outputs: Sequence[Output]) -> Iterator[str]:
                 yield f"leaves sample {output.sample} undecided{agreed}"
             case Settled():
                 evidence = evidence_in_words(output.evidence)
-                yield f"computes the outcome from evidence {evidence} {_why_settled(config, cited)}"
+                why = f" {_why_settled(config, cited)}" if knows_rules(config) else ""
+                yield f"computes the outcome from evidence {evidence}{why}"
             case Send() | IgnoredEvent() | AppliedRule() | RewardsSoFar():
                 pass
             case _:
@@ -497,16 +516,16 @@ def _early_messages(before: NodeState, after: NodeState) -> Iterator[str]:
 def _in_the_ballots(config: Config, before: NodeState, after: NodeState) -> Iterator[str]:
     old, new = before.ballots, after.ballots
     leader = leader_of(config, after, new.ballot)
-    leads = leader == after.node
+    leads, is_known = leader == after.node, knows_rules(config)
     if new.ballot != old.ballot:
         who = "it" if leads else f"node {leader}"
-        yield f"changes to ballot {new.ballot}, which {who} leads"
-    elif before.prediction is None and after.prediction is not None and not leads:
+        yield f"changes to ballot {new.ballot}" + f", which {who} leads" * is_known
+    elif before.prediction is None and after.prediction is not None and not leads and is_known:
         yield f"waits for node {leader}, the leader of ballot {new.ballot}"
     if new.collected and new.collected != old.collected:
         predictions = counted(len(new.collected), "signed prediction")
         collected = evidence_in_words(new.collected)
-        yield f"has {predictions} {collected} and needs {config.evidence_size}"
+        yield f"has {predictions} {collected}" + f" and needs {config.evidence_size}" * is_known
     if new.changes and new.changes != old.changes:
         yield from _changed(config, new)
     if new.candidate is not None:
@@ -526,7 +545,7 @@ def _changed(config: Config, log: BallotLog) -> Iterator[str]:
             for change in heard
             if change.lock is not None
         ]
-        binding = ballot == log.ballot and config.readings.lock != "none"
+        binding = ballot == log.ballot and config.readings.lock != "none" and knows_rules(config)
         wanted = f" of {config.ballot_changes}" if binding else ""
         nodes = node_names([change.node for change in heard])
         noun = inflected(config.ballot_changes if binding else len(heard), "change", "changes")
@@ -544,10 +563,10 @@ def _prepared(config: Config, log: BallotLog, then: Candidate | None) -> Iterato
     elif then.evidence != now.evidence:  # Nodes of older versions could prepare several.
         then = Candidate(now.evidence)
     if now.committed and not then.committed:
-        yield f"has a quorum of prepares ({config.quorum}) and commits {evidence}"
+        yield _commits(config, evidence)
     for kind, count, senders in (
-        ("prepares", then.prepares, now.prepares),
-        ("commits", then.commits, now.commits),
+        ("prepare", then.prepares, now.prepares),
+        ("commit", then.commits, now.commits),
     ):
         if senders not in (0, count):
             yield _votes(config, kind, evidence, senders)
@@ -561,7 +580,8 @@ def _in_the_broadcast(config: Config, before: NodeState, after: NodeState) -> It
     if new.accepted and new.accepted != old.accepted:
         yield f"has accepted {evidence_in_words(new.accepted)}"
     if new.round != old.round:
-        yield f"goes on to round {new.round} of {config.broadcast_rounds}"
+        last = f" of {config.broadcast_rounds}" if knows_rules(config) else ""
+        yield f"goes on to round {new.round}{last}"
 
 
 def summary(config: Config, state: NodeState, record: Record) -> tuple[str, str, str]:
