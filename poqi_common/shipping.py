@@ -21,12 +21,12 @@ from hashlib import sha256
 from importlib.metadata import distributions
 from importlib.resources import files
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import NamedTuple, TypeAlias
 from xml.etree import ElementTree
 
 from poqi_common.errors import CommandError, Exit
 from poqi_common.fileio import cache_folder, write_file
+from poqi_common.temporary_folder import temporary_folder
 from poqi_common.terminal import fitted
 from poqi_common.words import first_of
 
@@ -90,8 +90,8 @@ def ship(digests: Path, is_run_by: IsRunBy) -> None:
     """
     clone = digests.parents[1]
     _check_clone(clone)
-    with TemporaryDirectory(prefix="poqi-shipping-") as folder:
-        copy = Path(folder, "clone")
+    with temporary_folder("poqi-shipping-") as folder:
+        copy = folder / "clone"
         for name in _COPIED:
             shutil.copytree(clone / name, copy / name, ignore=shutil.ignore_patterns("__pycache__"))
         shutil.copy(clone / "pyproject.toml", copy)

@@ -3,8 +3,6 @@
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from itertools import filterfalse
-from pathlib import Path
-from tempfile import TemporaryDirectory
 
 from poqi.evaluating.inputs import load_labelled_answers
 from poqi.evaluating.node_order import warnings_about_order
@@ -18,6 +16,7 @@ from poqi.experimenting.worst_liars import advise_on_liars
 from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
 from poqi_common.resources import cores
+from poqi_common.temporary_folder import temporary_folder
 from poqi_runner.experiments.caveats import (
     decide_without_liars,
     warn_of_design,
@@ -89,14 +88,14 @@ def _run_on_each_core(
 ) -> list[CoreResults]:
     if not any(map(is_unchanged, design.methods)):
         return [run_methods(ensemble, design, request.store, workers, warn)]
-    with TemporaryDirectory() as scratch:
-        design = draw_lies(ensemble, design, Path(scratch))
+    with temporary_folder() as scratch:
+        design = draw_lies(ensemble, design, scratch)
         yours = design._replace(methods=[*filterfalse(is_unchanged, design.methods)])
         others = design._replace(methods=[*filter(is_unchanged, design.methods)])
         settings = request.store, workers, warn
         # These go first, so that a wrong commit or folder shows at once.
         unchanged = run_on_unchanged_rules(
-            ensemble, others, *settings, named=request.unchanged, scratch=Path(scratch)
+            ensemble, others, *settings, named=request.unchanged, scratch=scratch
         )
         return [unchanged, run_methods(ensemble, yours, *settings)]
 

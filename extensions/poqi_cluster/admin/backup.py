@@ -13,7 +13,6 @@ from collections.abc import Mapping
 from contextlib import ExitStack, closing, suppress
 from functools import partial
 from pathlib import Path
-from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
 from msgspec import Struct, json, structs
@@ -39,6 +38,7 @@ from poqi_cluster.storage.lock import LOCK
 from poqi_common.errors import CommandError
 from poqi_common.fileio import replacing
 from poqi_common.retry import TransientError, retry
+from poqi_common.temporary_folder import temporary_folder
 from poqi_core.version import __version__
 
 BACKUP_FILE = "backup.json"
@@ -103,7 +103,7 @@ def back_up(folder: Path, file: Path) -> BackedUp:
     included, damaged, has_history = [], list[str](), False
     try:
         with (
-            TemporaryDirectory(prefix=".backup", dir=file.parent) as temporary,
+            temporary_folder(".backup", file.parent) as temporary,
             replacing(file, private=True) as stream,
             tarfile.open(fileobj=stream, mode="w:gz", compresslevel=1) as archive,
         ):
@@ -113,7 +113,7 @@ def back_up(folder: Path, file: Path) -> BackedUp:
                 skipped = {path.name for path in node_paths(folder)} | {REPLACED}
                 _add(archive, folder, name, skipped, own)
             for number, node in nodes.items():
-                copy = Path(temporary, str(number))
+                copy = temporary / str(number)
                 try:
                     damaged += _copy_node(node.path, copy, models)
                 except ClusterError as error:
@@ -172,8 +172,8 @@ def _copy_node(path: Path, copy: Path, models: Mapping[int, str]) -> list[str]:
         OSError: the copy cannot be written.
     """
     copy.mkdir()
-    with TemporaryDirectory(dir=copy.parent) as temporary:
-        replayed, damaged = Path(temporary), []
+    with temporary_folder(parent=copy.parent) as replayed:
+        damaged = []
         node = retry(partial(_copy_journals, path, replayed), _COPYING)
         for history in sorted(path.glob(HISTORY_FILES), key=lambda file: file.name != HISTORY_FILE):
             if damage := _copy_history(history, replayed / history.name):
@@ -185,7 +185,7 @@ def _copy_node(path: Path, copy: Path, models: Mapping[int, str]) -> list[str]:
         try:
             state = last_state(structs.replace(node, path=replayed))
         except ClusterError as error:
-            raise ClusterError(str(error).replace(temporary, str(path))) from None
+            raise ClusterError(str(error).replace(str(replayed), str(path))) from None
         for kept in (
             *replayed.glob(HISTORY_FILES),
             replayed / CLUSTER_FILE,

@@ -7,13 +7,9 @@ import shutil
 import signal
 import subprocess
 import sys
-import threading
-from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
-from tempfile import TemporaryDirectory
-from types import FrameType
 
 from poqi_common.errors import CommandError
 
@@ -95,43 +91,3 @@ def _dying_with_parent() -> Callable[[], object] | None:
     if sys.platform != "linux":
         return None
     return partial(ctypes.CDLL(None).prctl, _PR_SET_PDEATHSIG, ctypes.c_ulong(signal.SIGKILL))
-
-
-@contextmanager
-def scratch_folder() -> Iterator[Path]:
-    """Yield a temporary folder for :func:`run_java`.
-
-    SIGTERM and SIGHUP still end the process, but only after Java has ended and the folder is gone.
-    """
-    received: list[int] = []
-    is_in_use = False
-
-    def leave(number: int, frame: FrameType | None) -> None:
-        received.append(number)
-        if is_in_use and len(received) == 1:
-            raise SystemExit(128 + number)  # On any exception, subprocess.run kills its child.
-
-    fatal = _list_fatal_signals()
-    for number in fatal:
-        signal.signal(number, leave)
-    try:
-        with TemporaryDirectory(prefix="poqi-tlc-") as folder:
-            try:
-                is_in_use = True
-                if not received:
-                    yield Path(folder)
-            finally:
-                is_in_use = False
-    finally:
-        for number in fatal:
-            signal.signal(number, signal.SIG_DFL)
-        if received:
-            signal.raise_signal(received[0])
-
-
-def _list_fatal_signals() -> list[signal.Signals]:
-    """Return the requests to end that nobody handles or ignores, and this thread could handle."""
-    if threading.current_thread() is not threading.main_thread():
-        return []
-    requests = (number for number in signal.Signals if number.name in ("SIGTERM", "SIGHUP"))
-    return [number for number in requests if signal.getsignal(number) == signal.SIG_DFL]
