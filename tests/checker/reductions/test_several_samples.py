@@ -127,9 +127,12 @@ def test_each_run_is_within_the_bounds(monkeypatch, options: dict) -> None:
         ({"readings": PROFILES["synchronous"]}, "only to the published protocol"),
     ],
 )
-@pytest.mark.parametrize("field", ["sample", "heard"])
-def test_a_question_refuses_an_abstraction_that_would_be_ignored(options, error, field) -> None:
-    question = asked(network="rounds", abstract=(field,))
+def test_outside_the_plain_search_only_any_number_of_samples_is_refused(options, error) -> None:
+    question = asked(network="rounds", abstract=("sample",))
     assert question.engine == "full"
     with pytest.raises(QuestionError, match=error):
         replace(question, **options)
+    real = {"network": "rounds"} | options
+    assert asked(**real, abstract=("rewards",)) == asked(**real)
+    with pytest.raises(QuestionError, match="a state has no field 'reward'"):
+        asked(**real, abstract=("reward",))
