@@ -180,7 +180,7 @@ class DaskMachines(Machines):
         return 0
 
     def watch(self) -> None:
-        """Warn each time that no worker is left to take a chunk, and once of several threads."""
+        """Warn each time that chunks wait for want of a worker, and once of several threads."""
         client = self._client
         if time.monotonic() < self._next_look or client.status != "running":
             return
@@ -188,6 +188,9 @@ class DaskMachines(Machines):
             identity = client.sync(client.scheduler.identity, callback_timeout=_TO_CONNECT)
             workers = identity["workers"]
             obstacle = _name_obstacle({worker["status"] for worker in workers.values()})
+            paused = [address for address, one in workers.items() if one["status"] == "paused"]
+            if paused and not obstacle:
+                obstacle = self._describe_held_chunks(paused)
         except (OSError, AttributeError):  # A closed client has no scheduler.
             workers, obstacle = {}, "the Dask scheduler does not answer, so the cases wait for it"
         self._next_look = time.monotonic() + _BETWEEN_LOOKS
@@ -205,12 +208,33 @@ class DaskMachines(Machines):
                 "--nworkers N --nthreads 1"
             )
 
+    def _describe_held_chunks(self, paused: list[str]) -> str:
+        """Say if a chunk waits on one of the ``paused`` workers; Dask need not move it."""
+        ask = partial(self._client.sync, callback_timeout=_TO_CONNECT)
+        scheduler = self._client.scheduler
+        try:
+            held = ask(scheduler.processing, workers=paused)
+            ours = {key: at for at, keys in held.items() for key in keys if self._topic in key}
+            # A chunk that has begun goes on in spite of the pause.
+            stacks = ask(scheduler.call_stack, keys=[*ours]) if ours else {}
+        except KeyError:  # A worker or a chunk has just gone.
+            return self._obstacle
+        holding = sorted({at for key, at in ours.items() if key not in stacks.get(at, ())})
+        if not holding:
+            return ""
+        return (
+            f"a chunk of cases waits on a paused Dask worker ({first_of(holding, 3)}); Dask pauses "
+            "a worker that is short of memory, so free its memory or stop it, and another worker "
+            "takes the chunk"
+        )
+
     def submit(
         self, function: Callable[[*Arguments], bytes], *arguments: *Arguments
     ) -> Future[bytes]:
         """Submit the call as bytes, since a worker dies of a task that it cannot unpickle."""
         call = pickle.dumps(_Call(partial(function, *arguments)))
-        future: Future[bytes] = self._executor.submit(pickle.loads, call, key=f"poqi-{uuid4().hex}")
+        key = f"{self._topic}-{uuid4().hex}"
+        future: Future[bytes] = self._executor.submit(pickle.loads, call, key=key)
         return future
 
     def collect(self) -> Iterable[bytes]:

@@ -146,6 +146,52 @@ def test_the_function_warns_whenever_no_worker_runs_and_goes_on_with_the_next(tm
     assert log.read_text().count("UserWarning") == 3
 
 
+STOP_STEALING = """
+import sys
+from distributed import Client
+
+async def stop(dask_scheduler):
+    await dask_scheduler.extensions["stealing"].stop()
+
+with Client(sys.argv[1]) as client:
+    client.run_on_scheduler(stop)
+"""
+
+OTHER_WORK = """
+import os, pathlib, sys, time
+from distributed import Client, Status, get_worker
+
+def pause_with_a_chunk_behind():
+    worker = get_worker()
+    pathlib.Path("working").touch()
+    while len(worker.state.tasks) < 2:
+        time.sleep(0.02)
+    worker.loop.add_callback(setattr, worker, "status", Status.paused)
+    time.sleep(240)
+
+with Client(sys.argv[1]) as client:
+    client.submit(pause_with_a_chunk_behind).result()
+"""
+
+
+def test_a_chunk_on_a_paused_worker_is_named_beside_a_running_one(tmp_path) -> None:
+    log = tmp_path / "warnings"
+    with running(tmp_path, workers=0) as cluster, log.open("w") as file:
+        # Without this, Dask often moves the chunk by itself.
+        cluster.start("-c", STOP_STEALING, cluster.address).wait(240)
+        cluster.add_workers(1)
+        other = cluster.start("-c", OTHER_WORK, cluster.address)
+        until((tmp_path / "working").exists)
+        program = cluster.start("-c", WAITING, cluster.address, stderr=file)
+        until(lambda: "every Dask worker is paused" in log.read_text())
+        cluster.add_workers(2)
+        address = re.search(r"Start worker at: +(\S+)", cluster.logs[0].read_text())[1]
+        until(lambda: f"waits on a paused Dask worker ({address})" in log.read_text())
+        other.kill()
+        cluster.workers[0].kill()
+        assert program.wait(240) == 0, log.read_text()
+
+
 def test_a_worker_without_poqi_is_named_and_survives(tmp_path) -> None:
     with running(tmp_path, workers=0) as cluster:
         cluster.add_workers(1, preload="lacking.py")
