@@ -8,12 +8,12 @@ import tarfile
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from tempfile import TemporaryDirectory
 
 import poqi_core
 from poqi_common.arguments import spell_argument
 from poqi_common.core_edits import have_same_rules
 from poqi_common.errors import CommandError
+from poqi_common.temporary_folder import temporary_folder
 from poqi_core.version import __version__
 
 CORE = Path(poqi_core.__path__[0]).resolve()
@@ -80,11 +80,16 @@ def extract_unchanged_rules(named: str | None) -> Iterator[Sequence[Path]]:
     if not exists or _git("diff", "--quiet", since, "--", CORE.name).returncode == 0:
         yield ()
         return
-    with TemporaryDirectory() as folder:
-        archive = io.BytesIO(_git("archive", since).stdout)
-        with tarfile.open(fileobj=archive) as files:
-            files.extractall(folder, filter(_is_of_package, files), filter="data")
-        yield [Path(folder, package) for package in _PACKAGES]
+    archive = _git("archive", since)
+    if archive.returncode:
+        said = " ".join(archive.stderr.decode(errors="replace").split())
+        raise CommandError(f"git cannot give the files of {since}: {said}")
+    with temporary_folder() as folder:
+        with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
+            # Filters came with Python 3.11.4; before, the user's own commit is taken as it is.
+            files.extraction_filter = getattr(tarfile, "data_filter", None)
+            files.extractall(folder, filter(_is_of_package, files))
+        yield [folder / package for package in _PACKAGES]
 
 
 @contextmanager
@@ -109,15 +114,16 @@ def name_unchanged_rules(named: str | None) -> str:
 @contextmanager
 def _copy_core(core: Path) -> Iterator[Path]:
     # In a folder of its own, the copy has the right name, and nothing else is beside it.
-    with TemporaryDirectory() as folder:
+    with temporary_folder() as folder:
         bytecode = shutil.ignore_patterns("__pycache__")
-        copy = Path(folder, CORE.name)
-        shutil.copytree(core, copy, ignore=bytecode, ignore_dangling_symlinks=True)
-        yield Path(folder)
+        shutil.copytree(core, folder / CORE.name, ignore=bytecode, ignore_dangling_symlinks=True)
+        yield folder
 
 
 def _has_core(commit: str) -> bool:
-    return _git("rev-parse", "--quiet", "--verify", f"{commit}:./{CORE.name}").returncode == 0
+    found = _git("rev-parse", "--quiet", "--verify", f"{commit}:./{CORE.name}")
+    # Git also verifies ^HEAD, which excludes a commit, and then prints that sign.
+    return found.returncode == 0 and found.stdout.strip().isalnum()
 
 
 def _is_of_package(member: tarfile.TarInfo) -> bool:

@@ -5,9 +5,11 @@ Only ``poqi_core`` differs there: the answers, the attacks and the simulation ar
 
 import os
 import pickle
+import signal
 import subprocess
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping
+from concurrent.futures import BrokenExecutor
 from functools import partial
 from pathlib import Path
 from typing import NamedTuple, cast
@@ -20,6 +22,7 @@ from poqi.comparing.unchanged_rules import (
     name_unchanged_rules,
 )
 from poqi.experimenting.running import CoreResults, check_protocol, run_methods
+from poqi.experimenting.same_state import GeneratorStates, Probe, compare_probes, probe_user_code
 from poqi_common.arguments import spell_argument
 from poqi_common.core_edits import edited_rules, have_same_rules
 from poqi_common.errors import IN_COMMAND, CommandError, Exit
@@ -39,25 +42,34 @@ from poqi_runner.experiments.methods import (
 
 _WORKER = Path(__file__).with_name("other_core_worker.py")
 
+_CANNOT_BE_SENT = (
+    "the unchanged rules run in another process, to which your rule or attack cannot be sent"
+)
+
 
 class _Job(NamedTuple):
     """What the second process gets; nothing in it is an object of the first one's core.
 
     Attributes:
-        design: without its ``methods``.
+        user_code: the pickled design without its methods, and these as the user has written them.
+            It is loaded apart, so that its failure is not taken for one of the core.
+        probes: what that code returns in the first process.
         origin: where that core is from.
         is_as_users: True if its files are the user's.  They are then of use only if the user has
             edited the rules in memory, or not at all.
+        has_users_edits: True if the first process runs edited rules.
     """
 
     ensemble: Ensemble
-    design: Design
-    methods: Sequence[Titled]
+    user_code: bytes
+    probes: Mapping[str, Probe]
+    generators: GeneratorStates
     store: Path | None
     workers: int
     is_in_command: bool
     origin: str
     is_as_users: bool
+    has_users_edits: bool
 
 
 def run_on_unchanged_rules(
@@ -76,15 +88,16 @@ def run_on_unchanged_rules(
 
     Raises:
         CommandError: there are no such rules, or this release cannot run them.
-        DataError: a user's code fails, or a run cannot be stored.
+        DataError: a user's code fails or lacks its state there, or a run cannot be stored.
     """
     with extract_unchanged_core(named) as folder:
         core, origin = folder / CORE.name, name_unchanged_rules(named)
-        is_as_users = have_same_rules(core, CORE)
-        methods = [*map(_as_written, design.methods)]
-        design = design._replace(methods=())
-        job = _Job(ensemble, design, methods, store, workers, IN_COMMAND.get(), origin, is_as_users)
-        _write_job(job, scratch / "job")
+        # The copy comes first, so that the code is probed in the same state in both processes.
+        state = _pickle_user_code(design), probe_user_code(ensemble, design), GeneratorStates.read()
+        about_core = origin, have_same_rules(core, CORE), bool(edited_rules())
+        job = _Job(ensemble, *state, store, workers, IN_COMMAND.get(), *about_core)
+        with writing(scratch / "job"), (scratch / "job").open("wb") as stream:
+            pickle.dump(partial(_serve, job), stream)
         outcome = _call_worker(folder, scratch / "job", scratch / "outcome")
         if isinstance(outcome, str):
             raise CommandError(
@@ -107,28 +120,42 @@ def _as_written(method: AnyMethod) -> Titled:
     return Titled(method.title, method.unchanged)
 
 
-def _write_job(job: _Job, file: Path) -> None:
-    """Write the job with the code of the user's functions, which the other process cannot import.
+def _pickle_user_code(design: Design) -> bytes:
+    """Pickle the design, with the code of the functions that the other process cannot import.
 
     Raises:
-        DataError: a function or an attack cannot be copied, or the file cannot be written.
+        DataError: a function or an attack cannot be copied.
     """
     import cloudpickle  # Lazy import: only these methods need it.
 
+    methods = [*map(_as_written, design.methods)]
     modules = list_modules_of_files()
     for module in modules:
         cloudpickle.register_pickle_by_value(module)
     try:
-        with writing(file), file.open("wb") as stream:
-            cloudpickle.dump(partial(_serve, job), stream)
-    except (pickle.PicklingError, TypeError) as error:
+        return bytes(cloudpickle.dumps((design._replace(methods=()), methods)))
+    except MemoryError:
+        raise
+    except Exception as error:  # It is any object, and can raise anything.
         raise DataError(
-            f"the unchanged rules run in another process, to which your rule or attack cannot be "
-            f"sent ({error}); let it open files and connections when it is called"
+            f"{_CANNOT_BE_SENT} ({error}); let it open files and connections when it is called"
         ) from None
     finally:
         for module in modules:
             cloudpickle.unregister_pickle_by_value(module)
+
+
+def _load_user_code(pickled: bytes) -> Design:
+    try:
+        design, methods = pickle.loads(pickled)
+    except MemoryError:
+        raise
+    except (Exception, SystemExit) as error:  # Loading imports the user's modules.
+        raise DataError(
+            f"{_CANNOT_BE_SENT}: loading it there raises {type(error).__name__}: {error}; keep it "
+            "and its helpers in one file, or in modules that can be imported by their names"
+        ) from None
+    return cast("Design", design)._replace(methods=methods_of(methods))
 
 
 def _call_worker(folder: Path, job: Path, outcome: Path) -> object:
@@ -141,17 +168,23 @@ def _call_worker(folder: Path, job: Path, outcome: Path) -> object:
         status = worker.wait()  # The worker ends when its input is closed, as after Ctrl-C.
     if status == Exit.INTERRUPTED:
         raise KeyboardInterrupt
-    if status:
+    if status or not outcome.exists():
         raise CommandError(
-            "the process for the unchanged rules was killed, perhaps for lack of memory; lower "
-            f"{spell_argument('workers')} to use less",
-            Exit.FAILED,
+            f"the process for the unchanged rules {_describe_end(status)}", Exit.FAILED
         )
     return pickle.loads(outcome.read_bytes())
 
 
+def _describe_end(status: int) -> str:
+    if status >= 0:
+        return f"has ended with status {status} and no result; does your rule or attack exit?"
+    if signal.Signals(-status).name != "SIGKILL":
+        return f"was ended by {signal.Signals(-status).name}"
+    return f"was killed, perhaps for lack of memory; lower {spell_argument('workers')} to use less"
+
+
 def _serve(job: _Job) -> tuple[CoreResults, list[str]] | Exception:
-    """Return the results and the warnings, or an error that is meant for the user."""
+    """Return the results and the warnings, or an error of which the core is not the cause."""
     IN_COMMAND.set(job.is_in_command)
     if job.is_as_users and (edits := edited_rules()):
         return CommandError(
@@ -161,9 +194,17 @@ def _serve(job: _Job) -> tuple[CoreResults, list[str]] | Exception:
         )
     warnings: list[str] = []
     try:
-        design = job.design._replace(methods=methods_of(job.methods))
+        design = _load_user_code(job.user_code)
         for protocol in filter(None, map(find_protocol, design.methods)):
             check_protocol(protocol, job.ensemble)
+        job.generators.restore()
+        probes = probe_user_code(job.ensemble, design)
+        is_same_core = job.is_as_users and not job.has_users_edits
+        warnings += compare_probes(job.probes, probes, is_same_core=is_same_core)
         return run_methods(job.ensemble, design, job.store, job.workers, warnings.append), warnings
-    except (DataError, CommandError, MemoryError) as error:
+    except (DataError, CommandError, MemoryError, OSError, BrokenExecutor) as error:
+        return error
+    except Exception as error:
+        if edited_rules():
+            raise  # The first process blames this core.
         return error

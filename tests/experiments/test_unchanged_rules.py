@@ -1,9 +1,15 @@
 """A method on the unchanged rules gets the figures that it has without the edit."""
 
 import json
+import os
+import random
 import shutil
+import signal
 import subprocess
+import sys
 import threading
+import time
+from functools import partial
 from pathlib import Path
 
 import numpy as np
@@ -118,6 +124,7 @@ def test_the_unchanged_rules_are_those_of_a_commit(clone: Path) -> None:
     refused = run()
     assert (refused.status, refused.out) == (2, "")
     assert "which has all your edits" in " ".join(refused.err.split())
+    assert "neither a commit nor" in " ".join(run("--unchanged", "^HEAD").err.split())
     assert list_rows("--unchanged", "HEAD~") == [("edited", False), ("shipped", True)]
     edit_quorum(f"{QUORUM} + 0")
     assert list_rows() == [("edited", True), ("edited", False)]
@@ -154,6 +161,19 @@ class Locked:
         return votes[0]
 
 
+class Unsendable(Locked):
+    def __getstate__(self):
+        raise RuntimeError("no way")
+
+
+class Unloadable(Locked):
+    def __reduce__(self):
+        return sys.exit, ()
+
+    def __deepcopy__(self, memo):
+        return self
+
+
 @pytest.mark.parametrize(
     ("options", "error"),
     [
@@ -162,6 +182,8 @@ class Locked:
         ({"unchanged": "nowhere"}, "neither a commit nor a folder"),
         ({"methods": "unchanged:paper,timeout=ballot"}, "^the method unchanged:.* needs agree_on"),
         ({"methods": poqi.inside("unchanged:hardened", Locked())}, "cannot be sent"),
+        ({"methods": poqi.inside("unchanged:hardened", Unsendable())}, r"sent \(no way\)"),
+        ({"methods": poqi.inside("unchanged:hardened", Unloadable())}, "there raises SystemExit"),
         ({"methods": poqi.inside("unchanged:hardened", fail_on_lies)}, "raised KeyError"),
         ({"methods": {"a": "unchanged:paper", "a (edited)": "mean"}}, "two methods would be"),
     ],
@@ -171,3 +193,117 @@ def test_a_mistake_is_named(options, error, experiment) -> None:
     usual = {"methods": "unchanged:paper", "unchanged": CORE, "attacks": "colluding"}
     with pytest.raises(ValueError, match=error):
         experiment(np.tile([0, 1], (4, 2)), [0, 1, 0, 1], kind="votes", **usual | options)
+
+
+LEARNED = {"model": 0, "label": 0}
+"""What a script has changed in this module; the second process has these first values."""
+
+
+def follow_the_best(votes):
+    return votes[LEARNED["model"]]
+
+
+class Favourite(poqi.Attack):
+    def show(self, view):
+        return 0 * super().show(view) + np.eye(3)[LEARNED["label"]]
+
+
+WITH_STATE = [
+    {"methods": poqi.inside("unchanged:synchronous", follow_the_best)},
+    {"methods": "unchanged:synchronous", "attacks": Favourite, "seeds": 1},
+]
+
+
+@pytest.mark.filterwarnings("error:.*gives other results")
+@pytest.mark.parametrize("options", WITH_STATE, ids=["rule", "attack"])
+def test_state_that_the_second_process_lacks_is_told(options, experiment, monkeypatch) -> None:
+    scores = np.tile(0.1 + 0.7 * np.eye(3), (4, 1, 1))  # Only random votes tell the models apart.
+    run = partial(experiment, scores, [0, 1, 2], unchanged=CORE, **options)
+    run()
+    monkeypatch.setitem(LEARNED, "model", 2)
+    monkeypatch.setitem(LEARNED, "label", 2)
+    with pytest.raises(ValueError, match=f"gives other results.* imports {__name__} afresh"):
+        run()
+    break_the_rules(monkeypatch)
+    with pytest.warns(UserWarning, match="unless it calls what you have edited"):
+        run()
+
+
+@pytest.mark.filterwarnings("error:.*gives other results")
+def test_the_global_generators_go_along(experiment, drawn) -> None:
+    class Guess(poqi.Attack):
+        def show(self, view):
+            return np.random.random(super().show(view).shape) + np.eye(3)[random.randrange(3)]
+
+    def run(method: str, **options) -> list[int]:
+        random.seed(1)
+        np.random.seed(1)
+        found = experiment(*drawn(samples=60), methods=method, attacks=Guess, seeds=1, **options)
+        return [run.right.tolist() for (run,) in found.runs.values()]
+
+    assert run("unchanged:synchronous", unchanged=CORE) == run("synchronous")
+
+
+def test_lots_that_cannot_be_repeated_get_a_warning(experiment) -> None:
+    class Unseeded(poqi.Attack):
+        def show(self, view):
+            return np.random.default_rng().random(super().show(view).shape)
+
+    with pytest.warns(UserWarning, match="not only by the lots that it draws"):
+        experiment(methods="unchanged:synchronous", attacks=Unseeded, seeds=1, unchanged=CORE)
+
+
+ENDINGS = """
+import os, pathlib, signal, time
+from concurrent.futures.process import BrokenProcessPool
+from poqi.experimenting import other_core
+
+def end(*_):
+    {}
+
+if os.getppid() != {}:  # This is the second process.
+    other_core.run_methods = end
+
+def first(votes):
+    return votes[0]
+"""
+
+
+def start_with_ending(line: str, tmp_path: Path) -> subprocess.Popen:
+    """Start an experiment whose second process executes ``line`` in place of its runs."""
+    Path("ending.py").write_text(ENDINGS.format(line, os.getpid()), encoding="utf-8")
+    Path("rules.py").write_text("import ending\ndef rule(votes):\n    return ending.first(votes)\n")
+    (tmp_path / "temporary").mkdir()
+    methods = "--methods", "unchanged:synchronous+rules.py:rule", "--unchanged", CORE.name
+    command = [sys.executable, "-m", "poqi", *COMMAND.split(), *methods]
+    environment = os.environ | {"TMPDIR": str(tmp_path / "temporary")}
+    return subprocess.Popen(command, env=environment, stderr=subprocess.PIPE, text=True)
+
+
+@pytest.mark.parametrize(
+    ("line", "cause"),
+    [
+        ("raise BrokenProcessPool", "a worker process was killed"),
+        ("raise OSError(24, 'Too many open files')", "too few open files"),
+        ("raise KeyError('ours')", "internal error: KeyError"),
+        ("os._exit(0)", "has ended with status 0 and no result"),
+        ("signal.raise_signal(signal.SIGKILL)", "was killed, perhaps for lack of memory"),
+        ("signal.raise_signal(signal.SIGUSR1)", "was ended by SIGUSR1"),
+    ],
+)
+def test_an_error_of_the_second_process_names_its_cause(line, cause, clone: Path) -> None:
+    command = start_with_ending(line, clone)
+    assert cause in " ".join(command.communicate(timeout=240)[1].split())
+    assert command.returncode == 4
+
+
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
+def test_a_request_to_end_leaves_no_temporary_folder(number, clone: Path) -> None:
+    command = start_with_ending("pathlib.Path('begun').touch(); time.sleep(240)", clone)
+    while not Path("begun").exists() and command.poll() is None:
+        time.sleep(0.02)
+    assert len([*(clone / "temporary").iterdir()]) > 1
+    command.send_signal(number)
+    command.communicate(timeout=60)  # The second process holds this pipe until it has ended too.
+    assert command.returncode == -number
+    assert [*(clone / "temporary").iterdir()] == []

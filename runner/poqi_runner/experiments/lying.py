@@ -236,9 +236,19 @@ class Conspiracy:
         config = Rules(faults=self._ensemble.faults, profile="paper").config(self._outputs.nodes)
         Simulation(config, self._outputs.vectors, attack, SendingOrder()).run(record)
 
-    def _record_alone(self, attack: Attack, lies: Floats) -> None:
-        rewards = cast("tuple[Fraction, ...]", _NoRewards())
-        for sample, labels in enumerate(self._outputs.votes.T.tolist()):
+    def try_attack(self, samples: int) -> Floats:
+        """Return the lies of an attack's class for the first ``samples``, with equal rewards."""
+        assert self._attacker.kind is not None
+        nodes, every, classes = self._outputs.vectors.shape
+        lies = zeros((len(self._liars), nodes, min(samples, every), classes), np.float64)
+        self._record_alone(self._make_attack(self._attacker.kind), lies, (Fraction(1),) * nodes)
+        return lies
+
+    def _record_alone(
+        self, attack: Attack, lies: Floats, rewards: tuple[Fraction, ...] | None = None
+    ) -> None:
+        rewards = rewards or cast("tuple[Fraction, ...]", _NoRewards())
+        for sample, labels in enumerate(self._outputs.votes.T[: lies.shape[2]].tolist()):
             vectors = self._outputs.vectors[:, sample].astype(np.float64)
             lies[:, :, sample] = attack.show(AttackView(sample, vectors, labels, rewards))
 
