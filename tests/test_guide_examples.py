@@ -1,4 +1,4 @@
-"""Follow each guide from top to bottom, as a reader would, and compare every output.
+"""Follow each guide from top to bottom, as a reader would, and compare every output and screen.
 
 The reader's clone is a temporary repository with a copy of ``poqi_core``, since two guides edit it.
 """
@@ -19,6 +19,7 @@ import pytest
 from poqi.main import main
 from poqi_runner.reading.bundled import read_outputs, shipped_outputs
 from tests.experiments.test_unchanged_rules import commit
+from tests.screens import assert_answer_is_on_screen
 from tests.soaking import scaled
 from tests.spec.helpers import tlc
 from tests.test_edited_rules import CORE
@@ -108,6 +109,8 @@ def run(command: str, shown: str, variant: Smaller | None) -> int:
         line = line.removesuffix(variant.ending) + variant.instead
     ended = subprocess.run(line, shell=True, capture_output=True, text=True)
     report = f"{line}\n{ended.stdout}{ended.stderr}"
+    if command.startswith("poqi "):
+        assert_answer_is_on_screen(command.removeprefix("poqi "), ended.stdout)
     if variant is None:
         assert "warning" not in re.sub(EXPLAINED_WARNINGS, "", ended.stderr), report
         assert is_shown(ended.stdout, shown), report
@@ -176,7 +179,7 @@ def test_changing_a_rule(clone) -> None:
         Smaller("--engine full", "--engine full --predictions 'A?AB,B?BB'", VERDICTS),
         Smaller("--labels 3", "--predictions '?ABC,?AAA'", r"^agreement +violated|^Each node .*"),
     )
-    assert follow(RULES, smaller) == [1, 0, 0, 1, 1, 0]
+    assert follow(RULES, smaller) == [1, 1, 0, 0, 1, 0]
     assert is_unedited()
 
 

@@ -8,7 +8,6 @@ import sys
 from collections.abc import Callable, Iterator
 from dataclasses import fields
 from importlib import import_module
-from math import ceil
 from pathlib import Path
 
 import pytest
@@ -16,6 +15,7 @@ import pytest
 from poqi import Agreement
 from poqi.commands import COMMANDS
 from poqi.main import main
+from tests.screens import assert_answer_is_on_screen
 from tests.soaking import scaled
 
 ROOT = Path(__file__).parent.parent
@@ -43,25 +43,31 @@ def is_shown(printed: str, shown: str) -> bool:
     return re.fullmatch(pattern, without_times(printed).strip(), re.S) is not None
 
 
-def fits_a_screen(printed: str) -> bool:
-    """Return whether a text takes at most 40 rows of 80 columns."""
-    return sum(max(1, ceil(len(line) / 80)) for line in printed.splitlines()) <= 40
+@pytest.fixture
+def answer(monkeypatch, capsys) -> Callable[[list[str]], tuple[int, str]]:
+    """Return a function that runs a command in a small terminal, for its status and output."""
+    monkeypatch.setenv("COLUMNS", "80")
+
+    def run(command: list[str]) -> tuple[int, str]:
+        status, printed = main(command), capsys.readouterr()
+        assert not printed.err, printed.err
+        assert_answer_is_on_screen(" ".join(command), printed.out)
+        return status, printed.out
+
+    return run
 
 
 @pytest.fixture
-def run_as_shown(tmp_path: Path, monkeypatch, capsys) -> Callable[..., list[int]]:
+def run_as_shown(tmp_path: Path, monkeypatch, answer) -> Callable[..., list[int]]:
     """Return a function that runs a page's session with certain words, for its statuses."""
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("COLUMNS", "80")
 
     def run(words: str, page: str = "README.md") -> list[int]:
         ((commands, shown),) = [one for one in list_sessions(page) if words in one[0]]
-        statuses = [main(shlex.split(line)[1:]) for line in commands.splitlines()]
-        printed = capsys.readouterr()
-        assert not printed.err, printed.err
-        assert is_shown(printed.out, shown), f"{commands}{printed.out}"
-        assert page != "README.md" or fits_a_screen(printed.out), printed.out
-        return statuses
+        answers = [answer(shlex.split(line)[1:]) for line in commands.splitlines()]
+        printed = "".join(text for _, text in answers)
+        assert is_shown(printed, shown), f"{commands}{printed}"
+        return [status for status, _ in answers]
 
     return run
 
@@ -95,23 +101,23 @@ def test_the_tests_below_run_every_command_of_the_readme() -> None:
 
 
 @pytest.mark.slow  # Proves the repaired protocol.
-def test_the_first_command_of_the_readme_shows_the_finding(capsys) -> None:
+def test_the_first_command_of_the_readme_shows_the_finding(answer) -> None:
     (command,) = re.findall(r"&& poqi (.*)\n```", README.split("\n## ")[0])
-    assert main(command.split()) == 0
-    printed = " ".join(capsys.readouterr().out.split())
+    status, printed = answer(command.split())
+    assert status == 0
+    printed = " ".join(printed.split())
     assert "--profile paper synchronous" in printed
     assert "agreement violated holds" in printed
     assert "total order violated holds" in printed
     assert "Messages carry no sample number" in printed
 
 
-def test_the_readme_finds_the_flaw_and_tries_a_fix(run_as_shown, capsys) -> None:
+def test_the_readme_finds_the_flaw_and_tries_a_fix(run_as_shown, answer) -> None:
     assert run_as_shown("--trace out.itf.json") == [1]
     _, show, draw, replay, _ = readme_commands("out.itf.json")
-    assert [main(command) for command in (show, draw, replay)] == [0, 0, 0]
-    printed = capsys.readouterr().out
-    assert "Messages carry no sample number" in " ".join(printed.split())
-    assert fits_a_screen(printed)
+    statuses, printed = zip(*map(answer, (show, draw, replay)), strict=True)
+    assert statuses == (0, 0, 0)
+    assert "Messages carry no sample number" in " ".join(printed[0].split())
     assert run_as_shown("replay out.itf.json --reading") == [1]
 
 
@@ -123,22 +129,19 @@ def test_the_picture_of_the_readme_is_the_run_of_the_timely_liar(tmp_path, monke
 
 
 @pytest.mark.slow
-def test_the_readme_shows_that_one_crash_is_enough(capsys, monkeypatch) -> None:
+def test_the_readme_shows_that_one_crash_is_enough(answer, monkeypatch) -> None:
     monkeypatch.chdir(ROOT)
-    monkeypatch.setenv("COLUMNS", "80")
-    (command,) = readme_commands(CRASH)
-    assert main(command) == 0
-    printed = capsys.readouterr().out
+    status, printed = answer(*readme_commands(CRASH))
+    assert status == 0
     assert printed.startswith("agreement is violated")
     assert "Node 0 crashed" in printed
-    assert fits_a_screen(printed)
 
 
 @pytest.mark.slow
-def test_the_fix_of_the_readme_fails_by_the_conflict_rule(capsys) -> None:
-    (command,) = readme_commands("check", "name_sample=yes")
-    assert main(command) == 1
-    cause = " ".join(capsys.readouterr().out.split()).partition(" property ")[0]
+def test_the_fix_of_the_readme_fails_by_the_conflict_rule(answer) -> None:
+    status, printed = answer(*readme_commands("check", "name_sample=yes"))
+    assert status == 1
+    cause = " ".join(printed.split()).partition(" property ")[0]
     assert "it proposed two different labels" in cause
     assert "conflict sample" in cause
 
@@ -149,10 +152,10 @@ def test_the_repair_of_the_readme_holds(run_as_shown) -> None:
 
 
 @pytest.mark.slow
-def test_the_readme_lets_the_plain_search_break_agreement(capsys) -> None:
-    (command,) = readme_commands("--engine")
-    assert main(command) == 1
-    assert "agreement violated plain search" in " ".join(capsys.readouterr().out.split())
+def test_the_readme_lets_the_plain_search_break_agreement(answer) -> None:
+    status, printed = answer(*readme_commands("--engine"))
+    assert status == 1
+    assert "agreement violated plain search" in " ".join(printed.split())
 
 
 @pytest.mark.slow  # Simulates 10,000 samples.
@@ -168,13 +171,30 @@ def test_the_python_of_the_readme_prints_what_its_comment_says(capsys) -> None:
 
 
 @pytest.mark.slow
-def test_the_experiment_of_the_readme_fits_a_screen(capsys, monkeypatch) -> None:
-    monkeypatch.setenv("COLUMNS", "80")
+def test_the_experiment_of_the_readme_fits_a_screen(answer) -> None:
     (command,) = readme_commands("experiment")
-    assert main([*command, "--workers", "1"]) == 0
-    printed = capsys.readouterr().out
+    status, printed = answer([*command, "--workers", "1"])
+    assert status == 0
     assert "colluding, 2 liars" in printed
-    assert fits_a_screen(printed)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    "command",
+    [
+        "robustness --samples 50",
+        "compare --paper --verbose",
+        "compare -n 4 -f 1 --reading quorum=majority",
+        "certify -f 1 --samples 20 --data-set fashion_mnist --profile hardened --verbose",
+        "evaluate --samples 60 --faulty-nodes 6 --attack equivocating",
+        "evaluate --samples 60 --profile hardened --verbose",
+        "experiment --samples 5 --methods majority median trimmed_mean --workers 1",
+    ],
+)
+def test_other_commands_end_with_their_answer_too(command: str, monkeypatch, capsys) -> None:
+    monkeypatch.setenv("COLUMNS", "80")
+    assert main(command.split()) in (0, 1)
+    assert_answer_is_on_screen(command, capsys.readouterr().out)
 
 
 NETS = """

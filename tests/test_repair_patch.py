@@ -46,6 +46,15 @@ def test_the_repair_holds_beside_a_liar_with_one_label(repaired: Path) -> None:
 
 
 @pytest.mark.slow
+def test_a_node_that_goes_on_after_its_decision_is_not_called_stuck(repaired: Path) -> None:
+    readings = REPAIR.removeprefix("-n 4 -f 1 ").split()
+    options = "--data-set", "fashion_mnist", "--samples", "2", "--explain", "0"
+    text = run_with(repaired, "poqi", "evaluate", *readings, *options).out
+    assert text.startswith("Sample 0 is decided")
+    assert not re.search("deadlock|waiting", text)
+
+
+@pytest.mark.slow
 def test_one_conflict_view_is_too_few(repaired: Path) -> None:
     edit_file(repaired, "protocols/published.py", ("views_left <=", "node.config.faults + 1", "1"))
     case = "--predictions AAB? --fault silence"

@@ -14,7 +14,7 @@ from poqi.certifying.certification import (
 from poqi.certifying.harm import number_of
 from poqi.certifying.remarks import remarks
 from poqi.checking.scope_table import scope_table
-from poqi_common.terminal import columns
+from poqi_common.terminal import columns, join_paragraphs
 from poqi_common.words import counted, percent_at_least, percent_at_most
 from poqi_runner.kinds.outputs import LoadedAnswers
 
@@ -47,16 +47,20 @@ IF_NAMED = "if samples are named"
 _ONLY_ESTIMATES = "undetermined: these are estimates, and no bounds"
 
 
-def format_certificates(
-    certificates: Certificates, reading: LoadedAnswers, *, is_verbose: bool
-) -> str:
-    """Format the result as a table, its legend, and what limits the figures of each protocol."""
+def format_remarks(certificates: Certificates, reading: LoadedAnswers) -> str:
+    """Name the nodes, and say what limits the figures of each protocol."""
+    nodes = (f"{node} {name}" for node, name in enumerate(certificates.scenario.outputs.names))
+    return join_paragraphs([f"nodes: {', '.join(nodes)}", *remarks(certificates, reading)])
+
+
+def format_certificates(certificates: Certificates, *, is_verbose: bool) -> str:
+    """Format the result as a table, below its legend."""
     scenario = certificates.scenario
-    nodes = (f"{node} {name}" for node, name in enumerate(scenario.outputs.names))
     fitting = (len(title) for title in certificates.rules if len(title) + sum(_WIDTHS) <= columns())
     width = max([_TITLE_WIDTH, *fitting])
     lines = [
-        f"nodes: {', '.join(nodes)}",
+        *(f"{column:<12}{meaning}" for column, meaning in LEGEND.items()),
+        ABOUT_BOUNDS,
         "",
         _align("% of samples", COLUMNS, width),
         _align("", _BOUNDS, width),
@@ -73,10 +77,6 @@ def format_certificates(
             lines.append(_format_row(title, figures.by_placement[index], width))
         if figures.if_named is not None:
             lines.append(_format_row(f"  {IF_NAMED}", figures.if_named.shares, width))
-    legend = (f"{column:<12}{meaning}" for column, meaning in LEGEND.items())
-    lines += ["", *legend, ABOUT_BOUNDS]
-    for remark in remarks(certificates, reading):
-        lines += ["", remark]
     return "\n".join(lines)
 
 

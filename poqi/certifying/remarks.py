@@ -1,4 +1,4 @@
-"""The paragraphs below the table of ``poqi certify``, which say how to read its rows."""
+"""The paragraphs above the table of ``poqi certify``, which say how to read its rows."""
 
 from collections.abc import Iterator
 

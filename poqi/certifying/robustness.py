@@ -25,7 +25,7 @@ from poqi_common.fitted_tables import fitted_table
 from poqi_common.parallel import in_processes
 from poqi_common.progress import StepProgress
 from poqi_common.resources import cores
-from poqi_common.terminal import fitted
+from poqi_common.terminal import fitted, join_paragraphs
 from poqi_common.words import counted, percent, percent_at_least
 from poqi_core.readings import HARDENED, Readings
 from poqi_runner.agreement.export import Results, save
@@ -123,7 +123,7 @@ class Robustness:
 
     def __repr__(self) -> str:
         match = self.vote and self.vote.label_match
-        return "\n\n".join([as_text(self), *([fitted(match.describe())] if match else [])])
+        return join_paragraphs([fitted(match.describe()) if match else "", as_text(self)])
 
     def save(self, path: str | Path) -> None:
         """Write the report to an ``.html`` file.
@@ -254,9 +254,8 @@ def robustness(outputs: LabelledScores, readings: Readings = HARDENED) -> Robust
             votes = answers.copy()
             random = np.random.default_rng(0)
             votes[[*liars]] = random.integers(classes, size=(len(liars), len(truth)))
-            # Without liars it is the plain vote, in which scores break a tie.  Nodes sign none.
-            scores = None if liars else lambda rows: outputs.vectors[:, rows]
-            return float((decide(votes, Gate(0, support), scores=scores).labels == truth).mean())
+            # Nodes sign no scores, so none break a tie.
+            return float((decide(votes, Gate(0, support)).labels == truth).mean())
         attack = ATTACKS["random"](liars) if liars else NOBODY
         network = NETWORKS["rounds"](0)
         run = Simulation(config, outputs.vectors, attack, network).run()
@@ -292,7 +291,7 @@ def _titled_rows(answer: Robustness) -> Iterator[tuple[str, tuple[float | None, 
 
 
 def as_text(answer: Robustness) -> str:
-    """Format the result as a summary sentence, a table, and the scope of the figures."""
+    """Format the result as the scope of the figures, a table, and a summary sentence."""
     rows = [[*_HEADER]]
     for who, figures in _titled_rows(answer):
         shares = (
@@ -313,4 +312,4 @@ def as_text(answer: Robustness) -> str:
         ("worst pair", _worst_pair_of(answer)),
         ("code proved", answer.code_proved or ""),
     ]
-    return "\n".join([fitted(_summarize(answer)), "", fitted_table(rows), "", scope_table(scope)])
+    return join_paragraphs([scope_table(scope), fitted_table(rows), fitted(_summarize(answer))])

@@ -21,7 +21,7 @@ from poqi_common.errors import Exit
 from poqi_common.interrupt import ctrl_c_of_a_command
 from poqi_common.output import STANDARD_STREAM
 from poqi_common.progress import TaskProgress
-from poqi_common.terminal import columns, fitted, wrapped
+from poqi_common.terminal import columns, fitted, join_paragraphs, wrapped
 from poqi_common.words import counted, joined
 from poqi_core.node.rule_names import Clause
 from poqi_traces import Trace
@@ -32,12 +32,17 @@ _LEAST_SECONDS = 3.0
 _LEAST_WIDTH = 30
 """The columns for the words of a rule, even in a narrow terminal."""
 
+_WITHOUT_WORDS = (
+    "an edit can change what any rule does, so the rules are only named; "
+    "poqi_core/node/rule_names.py describes the shipped ones"
+)
+
 _RULES_FOR_CONFLICTS = Clause.EXPERTS, Clause.MOST_HONEST
 
 
 @dataclass(frozen=True)
 class CoverageReport(CheckReport):
-    """The report of a check, followed by the rules that were reached.
+    """The report of a check, with the rules that were reached.
 
     Attributes:
         scope: the question whose runs were played.
@@ -97,19 +102,25 @@ class CoverageReport(CheckReport):
         }
 
     def as_text(self, trace_file: Path | None = None, *, is_verbose: bool) -> str:
-        """Return the table of verdicts, and that of the rules."""
+        """Return the table of the rules, that of the verdicts, and the sum of the first."""
         # No file has the counterexample then, so the check must point to none.
         verdicts = self.check.as_text(
             STANDARD_STREAM if self.rule else trace_file, is_verbose=is_verbose
         )
-        return f"{verdicts}\n\n{self.tabulate_rules()}\n{fitted(self._point_to_run(trace_file))}"
+        ending = fitted(f"{self._sum_up()}\n{self._point_to_run(trace_file)}")
+        return join_paragraphs([self.tabulate_rules(), verdicts, ending])
+
+    def _sum_up(self) -> str:
+        others = [name for name, count in self.coverage.counts.items() if not count]
+        return f"Rules that no random run has reached: {', '.join(others) or 'none'}."
 
     def tabulate_rules(self) -> str:
         """Return the bounds, the rules that were reached, and then the others."""
         coverage, counts = self.coverage, self.coverage.counts
         reached = [name for name in counts if counts[name]]
         others = [name for name in counts if not counts[name]]
-        head, *rows = _format_rules({name: counts[name] for name in (*reached, *others)})
+        in_order = {name: counts[name] for name in (*reached, *others)}
+        head, *rows = _format_rules(in_order, has_words=not self.scope.edits)
         runs = counted(coverage.runs, "random run")
         title = (
             f"Coverage: honest nodes apply {len(reached)} of {counted(len(counts), 'rule')} in "
@@ -118,6 +129,8 @@ class CoverageReport(CheckReport):
         lines = [fitted(f"{title}\n{describe_bounds(self.scope)}"), "", head, *rows[: len(reached)]]
         if others:
             lines += ["", f"not reached in {counted(coverage.runs, 'run')}:", *rows[len(reached) :]]
+        if self.scope.edits:
+            lines.append(fitted(f"note: {_WITHOUT_WORDS}"))
         of_conflicts = [name for name in others if RULES[name] in _RULES_FOR_CONFLICTS]
         question = self.scope.question
         # The repaired protocols decide a conflict sample at once.
@@ -139,22 +152,24 @@ class CoverageReport(CheckReport):
 
     def _point_to_run(self, file: Path | None) -> str:
         if self.rule is None:
-            return "\n--coverage RULE --trace FILE saves a run up to a rule's first use."
+            return "--coverage RULE --trace FILE saves a run up to a rule's first use."
         if self.rule not in self.coverage.examples:
-            return f"\n{self.explain_missing_trace()}."
+            return f"{self.explain_missing_trace()}."
         if file is None:
-            return f"\n--trace FILE saves a run up to the first use of {self.rule}."
-        return f"\nA run up to the first use of {self.rule}: poqi show {shlex.quote(str(file))}"
+            return f"--trace FILE saves a run up to the first use of {self.rule}."
+        return f"A run up to the first use of {self.rule}: poqi show {shlex.quote(str(file))}"
 
 
-def _format_rules(counts: Mapping[str, int]) -> list[str]:
+def _format_rules(counts: Mapping[str, int], *, has_words: bool) -> list[str]:
     """Return the head and an entry for each rule; the words of a rule wrap within their column."""
     width = max(map(len, counts))
     rows = [("rule", "runs", "section of the paper")]
-    rows += [(name, str(count), RULES[name].value) for name, count in counts.items()]
+    for name, count in counts.items():
+        words = RULES[name].value
+        rows.append((name, str(count), words if has_words else words.partition(":")[0]))
     entries = []
-    for name, count, words in rows:
-        start = f"{name:<{width}}  {count:>4}  "
+    for name, runs, words in rows:
+        start = f"{name:<{width}}  {runs:>4}  "
         lines = wrapped(words, max(columns() - len(start), _LEAST_WIDTH))
         entries.append(start + f"\n{' ' * len(start)}".join(lines))
     return entries

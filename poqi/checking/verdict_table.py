@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from poqi_common.arguments import spell_argument
-from poqi_common.terminal import columns, wrapped
+from poqi_common.terminal import columns, fits_screen, wrapped
 from poqi_common.words import counted, joined
 
 WIDTH = 80
@@ -51,7 +51,7 @@ class VerdictTable(NamedTuple):
         protocol: the profile, N and f.
         faults: the faulty nodes, and what they can do.
         groups: the bounds of each question, with the verdicts within them.
-        notes: the lines below the verdicts, such as commands.
+        notes: further lines, such as commands; above the verdicts if the screen is too small.
         premises: the sentences on what the verdicts assume, or have only tested.
         pointer: a sentence that leads to a counterexample.
         status: the exit status, if it rests on the one group; else None.
@@ -82,7 +82,8 @@ def format_table(table: VerdictTable) -> str:
     # The bounds of a single question join the first line, if they fit.
     title = f"{table.protocol}, {table.groups[0][0]}"
     has_title = len(table.groups) == 1 and len(title) <= WIDTH
-    lines = [title if has_title else table.protocol, table.faults, *table.order]
+    head = [title if has_title else table.protocol, table.faults, *table.order]
+    lines: list[str] = []
     names = max(len(row.name) for row in table.rows)
     words = max(len(row.verdict) for row in table.rows)
     explained: dict[str, list[str]] = defaultdict(list)
@@ -109,9 +110,16 @@ def format_table(table: VerdictTable) -> str:
             lines += ["", *heading, *group]
     lines.append("")
     lines += [f"{joined(some)}: {reason}" for reason, some in explained.items()]
-    lines += filter(None, [*table.notes, " ".join(table.premises)])
-    lines += [*_sum_up(table), *table.ending]
-    return "\n".join(part for line in lines for part in wrapped(line, columns()))
+    notes = [*filter(None, table.notes)]
+    end = [*filter(None, [" ".join(table.premises)]), *_sum_up(table), *table.ending]
+    if notes and not fits_screen(_wrap([*lines[1:], *notes, *end])):
+        return _wrap([*notes, "", *head, *lines, *end])
+    return _wrap([*head, *lines, *notes, *end])
+
+
+def _wrap(lines: Sequence[str]) -> str:
+    parts = (part for text in lines for part in text.split("\n"))
+    return "\n".join(line for part in parts for line in wrapped(part, columns()))
 
 
 def _name_failing_samples(rows: Sequence[Row]) -> str:

@@ -122,7 +122,7 @@ def _report_reading(data: TableSource, variants: Mapping[str, Readings]) -> None
     """Say on stderr how a user's files were understood, so that stdout has only the tables."""
     if data.reading is None:
         return
-    if description := describe_reading(data.source, data.reading).strip():
+    if description := describe_reading(data.source, data.reading):
         print(f"{description}\n", file=sys.stderr)
     # The first variant is the paper's, which has no abstention.
     remedy = "give these outputs to poqi evaluate --profile hardened"

@@ -30,7 +30,7 @@ from poqi.options.common import add_reading_option
 from poqi.options.report import add_html_option
 from poqi_checker.instance import QuestionError
 from poqi_common.errors import CommandError, Exit
-from poqi_common.terminal import print_warnings
+from poqi_common.terminal import join_paragraphs, print_warnings
 from poqi_core import Config, ConfigError
 from poqi_core.version import format_fields
 from poqi_runner.errors import DataError
@@ -86,7 +86,7 @@ def run(arguments: argparse.Namespace) -> int:
             )
         )
     else:
-        print(as_text(answer) + describe_reading(source, reading))
+        print(join_paragraphs([describe_reading(source, reading), as_text(answer)]))
     if arguments.html is not None:
         vote = vote_without_liars(source, reading, answer.faults)
         write_html(arguments.html, replace(answer, vote=vote).report, reading, warnings)

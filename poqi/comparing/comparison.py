@@ -14,7 +14,7 @@ from poqi.checking.scope_table import scope_table
 from poqi.comparing.new_deadlock import DeadlockSearch
 from poqi_checker.poqi_protocol.planner.notes import ObstacleNote, select_main_notes
 from poqi_checker.poqi_protocol.results.verdicts import ONLY_TESTED
-from poqi_common.terminal import columns, fitted, table
+from poqi_common.terminal import columns, end_with, fitted, join_paragraphs, table
 from poqi_common.words import counted, joined
 from poqi_core.properties import OF_THE_PAPER
 
@@ -136,18 +136,13 @@ class Comparison:
         return fields
 
     def as_text(self, *, is_verbose: bool) -> str:
-        """Return the table of verdicts, what they leave open, and what limits those of yours."""
-        four = self.after.get("four_properties")
-        reports = [self.after] if four is None else [four, self.after]
-        lines = ["", self._count_changes()]
-        if self.fault_free is not None:
-            lines += self.fault_free.as_lines()
-        lines += [f"note: {note}" for note in self.notes]
-        if four is not None and (violated := _violated(four)):
-            samples = counted(four["samples"], "sample")
-            lines.append(f"With {samples}, your rules violate {joined(violated)}.")
-        for report in reports:
-            lines += _caveats(report)
+        """Return the notes, and then the verdicts, so that these stay on the screen."""
+        return join_paragraphs([self._format_notes(is_verbose), self._format_answer(is_verbose)])
+
+    def _format_notes(self, is_verbose: bool) -> str:
+        """Return what limits your verdicts, and what they leave open."""
+        reports = [*filter(None, [self.after.get("four_properties"), self.after])]
+        lines = [caveat for report in reports for caveat in _caveats(report)]
         notes = dict.fromkeys(note for report in reports for note in report.get("notes", ()))
         obstacles = [one for report in reports for one in report.get("obstacles", ())]
         shown = notes if is_verbose else select_main_notes(notes, obstacles)
@@ -155,19 +150,28 @@ class Comparison:
         if any(_is_checked_holds(result) for report in reports for result in report["results"]):
             lines += self.advice
         lines += spell_follow_ups(filterfalse(is_without_premises, self._follow_ups))
+        scopes = []
         if is_verbose:
-            sides = {"unchanged": self.before, "yours": self.after}
-            for side, report in sides.items():
+            for side, report in {"unchanged": self.before, "yours": self.after}.items():
                 parts = filter(None, [report.get("four_properties"), report])
-                lines += [line for part in parts for line in ("", f"{side}: {part['scope']}")]
+                scopes += [f"{side}: {part['scope']}" for part in parts]
         elif "limits" in self.after:
-            lines += ["", scope_table(self.after["limits"].items())]
-        return "\n".join([self._table(is_verbose), fitted("\n".join(lines))])
+            scopes.append(scope_table(self.after["limits"].items()))
+        return fitted(join_paragraphs([*scopes, "\n".join(lines)]))
 
-    @property
-    def ending(self) -> list[str]:
-        """The last lines: how to check your rules without the premises that are only tested."""
-        return [*spell_follow_ups(filter(is_without_premises, self._follow_ups))]
+    def _format_answer(self, is_verbose: bool) -> str:
+        """Return the table of verdicts, its sum, and how to check without tested premises."""
+        lines = [self._count_changes()]
+        if self.fault_free is not None:
+            lines += self.fault_free.as_lines()
+        lines += [f"note: {note}" for note in self.notes]
+        four = self.after.get("four_properties")
+        if four is not None and (violated := _violated(four)):
+            samples = counted(four["samples"], "sample")
+            lines.append(f"With {samples}, your rules violate {joined(violated)}.")
+        answer = end_with(self._table(is_verbose), fitted("\n".join(lines)))
+        commands = spell_follow_ups(filter(is_without_premises, self._follow_ups))
+        return end_with(answer, fitted("\n".join(commands)))
 
     @property
     def _follow_ups(self) -> list[JsonFollowUp]:

@@ -48,7 +48,7 @@ from poqi_common.core_edits import list_edit_fields
 from poqi_common.errors import CommandError, Exit
 from poqi_common.interrupt import ctrl_c_ends_searches
 from poqi_common.parallel import in_background
-from poqi_common.terminal import fitted, table
+from poqi_common.terminal import end_with, fitted, join_paragraphs, table
 from poqi_common.words import counted, joined
 from poqi_core.config import ConfigError
 from poqi_core.properties import OF_THE_PAPER, Property
@@ -118,8 +118,8 @@ class PaperComparison:
         }
 
     def as_text(self, *, is_verbose: bool) -> str:
-        """Return the table, each violation with its command, the scope, and the next step."""
-        lines = [*self._tabulate_verdicts(), "", *self._explain_verdicts()]
+        """Return each violation with its command, the scope, the table, and the next step."""
+        lines = [*self._explain_verdicts()]
         if self.if_named:
             lines.append(self._describe_named_samples())
         for heading, scope in self._columns.items():
@@ -127,9 +127,15 @@ class PaperComparison:
             notes += describe_unreached(scope)
             shown = notes if is_verbose else select_main_notes(notes, list_obstacles(scope.answer))
             lines += [f"note ({heading}): {note}" for note in shown]
-        lines += ["", self._tabulate_scope() if is_verbose else self._describe_premises()]
-        ending = spell_checks_without_premises([self.published])
-        return fitted("\n".join([*lines, "", *self._suggest_next(), *ending]))
+        ending = [*self._suggest_next(), *spell_checks_without_premises([self.published])]
+        if is_verbose:
+            lines += ["", self._tabulate_scope()]
+        else:
+            ending[:0] = self._describe_premises(), ""
+        reasons, verdicts, further = (
+            fitted("\n".join(part)) for part in (lines, self._tabulate_verdicts(), ending)
+        )
+        return join_paragraphs([reasons, end_with(verdicts, further)])
 
     def _tabulate_verdicts(self) -> list[str]:
         question = self.published.question

@@ -5,7 +5,7 @@ verdict on termination does not show it if a faulty node could already stop the 
 """
 
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterable, Iterator
 from dataclasses import dataclass, replace
 from itertools import chain, combinations, zip_longest
 
@@ -30,7 +30,8 @@ class DeadlockSearch:
     """What the cases without a faulty node have shown.
 
     Attributes:
-        cases: how many there are, up to the names of labels.
+        cases: how many there are, up to the names of labels: those of one sample, and each of
+            these followed by a unanimous sample.
         undetermined: how many of the ``tried`` ones lack a verdict.
         predictions: the first case in which termination held before and is violated now.
         command: the check that shows its run.
@@ -44,7 +45,8 @@ class DeadlockSearch:
 
     def as_lines(self) -> list[str]:
         """Return the finding for the answer of ``poqi compare``."""
-        tried = f"Tried {self.tried} of {counted(self.cases, 'fault-free case')} (1 sample, rounds)"
+        cases = counted(self.cases, "fault-free case")
+        tried = f"Tried {self.tried} of {cases} (rounds; 1 sample, or a unanimous second)"
         if self.predictions is not None:
             return [
                 "Your rules may only stop the nodes: they get stuck without any fault.",
@@ -67,10 +69,11 @@ def find_new_deadlock(
     protocol = QuestionRequest(
         nodes, asked.faults, ("termination",), asked.profile, asked.readings, "rounds"
     )
-    found = DeadlockSearch(count_canonical_patterns(nodes, labels))
+    found = DeadlockSearch(2 * count_canonical_patterns(nodes, labels))
     # Within a round, a search visits each set of senders that a node can have counted.
     checks_left = _WORK / (_WORK_TO_BEGIN + 2**nodes)
-    for predictions in list_cases(nodes, labels):
+    always_stuck: set[str] = set()
+    for predictions in _add_second_samples(list_cases(nodes, labels), always_stuck):
         if checks_left <= 0 or time.monotonic() >= deadline:
             break
         case = replace(protocol, predictions=predictions)
@@ -82,7 +85,27 @@ def find_new_deadlock(
         found = replace(found, tried=found.tried + 1, undetermined=undetermined)
         if verdicts == ["violated", "holds"]:
             return replace(found, predictions=predictions, command=spell_check(case))
+        if verdicts == ["violated", "violated"]:
+            always_stuck.add(predictions)
     return found
+
+
+def _add_second_samples(cases: Iterable[str], always_stuck: Container[str]) -> Iterator[str]:
+    """Yield ``cases``, and then each with a unanimous second sample.
+
+    The paper settles a conflict only when a later sample is decided, so a case that is stuck under
+    both rules says nothing.  If the caller has put it into ``always_stuck``, its longer form comes
+    at once.
+    """
+    later = []
+    for case in cases:
+        yield case
+        longer = f"{case},{'A' * len(case)}"
+        if case in always_stuck:
+            yield longer
+        else:
+            later.append(longer)
+    yield from later
 
 
 def _count_labels(asked: QuestionRequest) -> int:

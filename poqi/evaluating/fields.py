@@ -15,7 +15,6 @@ from poqi_runner.guessing import guess
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.report.verdicts import name_of_sample
 from poqi_runner.simulation.verdicts import RunVerdicts, judge_run
-from poqi_runner.voting.accuracy import Accuracy
 from poqi_runner.voting.baselines import WEIGHTS
 from poqi_runner.voting.capture import DecidingBloc, advice
 from poqi_runner.voting.decisions import count_decisions
@@ -38,6 +37,7 @@ class AccuracyFields(TypedDict):
     trimmed_mean: float
     geometric_median: float
     poqi: float
+    poqi_at_nodes: float
     nodes: list[float | None]
     by_node: list[dict[str, float] | None]
     nodes_on_answered: list[float | None]
@@ -77,7 +77,7 @@ def as_json(
         "layouts": reading.layouts,
         "other_files": reading.other_files,
         "accuracy": list_accuracies(vote),
-        "against_majority": _against_majority(vote.accuracy) if has_truth(vote) else None,
+        **_tests_against_majority(vote),
         "differing": vote.accuracy.differing,
         **_decisions(vote),
         **_rewards(vote),
@@ -102,9 +102,17 @@ def as_json(
     }
 
 
-def _against_majority(accuracy: Accuracy) -> dict[str, object]:
+def _tests_against_majority(vote: VoteFindings) -> dict[str, object]:
+    accuracy = vote.accuracy
+    assert accuracy is not None
     assert accuracy.against_majority is not None
-    return {**accuracy.against_majority._asdict(), "better": accuracy.better_method}
+    assert accuracy.at_nodes is not None
+    of_sum, of_all = accuracy.against_majority, accuracy.at_nodes.against_majority
+    tests: dict[str, object] = {
+        "against_majority": {**of_sum._asdict(), "better": accuracy.better_method},
+        "nodes_against_majority": {**of_all._asdict(), "better": of_all.leader},
+    }
+    return tests if has_truth(vote) else dict.fromkeys(tests)
 
 
 def _about_known(known: KnownSamples) -> dict[str, object]:
@@ -132,8 +140,10 @@ def list_accuracies(vote: VoteFindings) -> AccuracyFields | None:
         return None
     accuracy, records = vote.accuracy, voter_records(vote)
     assert accuracy is not None
+    assert accuracy.at_nodes is not None
     fields = {
         **accuracy.of_all,
+        "poqi_at_nodes": accuracy.at_nodes.share,
         "nodes": _without_nan(accuracy.of_models),
         "by_node": _by_node(accuracy.by_node, vote),
         "nodes_on_answered": _without_nan(records.accuracy.tolist()),

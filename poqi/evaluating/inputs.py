@@ -7,7 +7,7 @@ from poqi.evaluating.votes import all_warnings, warnings_about_first
 from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
 from poqi_common.progress import StepProgress, TaskProgress
-from poqi_common.terminal import fitted, printable
+from poqi_common.terminal import fitted, join_paragraphs, printable
 from poqi_runner.errors import DataError
 from poqi_runner.guessing.guess import understood
 from poqi_runner.kinds.outputs import LoadedAnswers
@@ -75,10 +75,9 @@ def load_labelled_answers(
 def describe_reading(
     source: AnswerSource, reading: LoadedAnswers, *, is_verbose: bool = False
 ) -> str:
-    """Return the end of a report: how the true labels and the files were understood."""
+    """Say how the true labels and the files were understood; "" if there is nothing to say."""
     labels = fitted("\n".join(describe_labels(reading)))
-    paragraphs = labels, describe_files(source, reading, is_verbose=is_verbose)
-    return "".join(f"\n\n{paragraph}" for paragraph in paragraphs if paragraph)
+    return join_paragraphs([labels, describe_files(source, reading, is_verbose=is_verbose)])
 
 
 def describe_labels(reading: LoadedAnswers) -> list[str]:

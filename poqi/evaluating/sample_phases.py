@@ -197,7 +197,7 @@ def _broadcast(sample: EvaluatedSample) -> str:
 
 def stuck_states(sample: EvaluatedSample) -> dict[int, NodeState]:
     """Return the last state of each node that gets no further with the sample."""
-    last = {}
+    last, done = {}, set[int]()
     for step in sample.steps:
         if step.after.sample == sample.number and not step.after.decided:
             last[step.delivery.node] = step.after
@@ -206,8 +206,9 @@ def stuck_states(sample: EvaluatedSample) -> dict[int, NodeState]:
                 isinstance(output, Decided | Conflicted | Settled)
                 and output.sample == sample.number
             ):
-                last.pop(step.delivery.node, None)
-    return last
+                done.add(step.delivery.node)
+    # Edited rules can keep a node in the sample after its decision.
+    return {node: state for node, state in last.items() if node not in done}
 
 
 class _Reason(NamedTuple):

@@ -58,11 +58,14 @@ def certify_design(
     """
     shares = {}
     reasons = {}
-    stalls = {}
+    limits = {}
     notes: dict[tuple[str, str], list[str]] = {}
     try:
         for liars, method in product(design.placements, design.methods):
             if isinstance(method, ProtocolMethod) and len(liars) > ensemble.faults:
+                continue
+            if _is_edit_of_the_paper(method):
+                limits[method.title] = f"{method.title}: edits of the paper get no certificate."
                 continue
             scenario = AttackScenario(ensemble.outputs, ensemble.faults, liars, workers)
             try:
@@ -78,15 +81,21 @@ def certify_design(
             if certificate is None:
                 continue
             shares[method.title, liars] = float(certificate.stays_right.mean())
-            if certificate.reach is not None and method.title not in stalls:
+            if certificate.reach is not None and method.title not in limits:
                 names = [ensemble.outputs.names[liar] for liar in liars]
-                stalls[method.title] = _explain_stall(method.title, names, certificate.reach)
+                limits[method.title] = _explain_stall(method.title, names, certificate.reach)
     except KeyboardInterrupt:
         warn("interrupted while certifying: the accuracies are complete, the certificates are not")
     for title, reason in reasons.items():
         warn(f"{title} is not certified: {reason}")
     refusals = [_explain(*key, numbers) for key, numbers in notes.items()]
-    return CertifiedColumn(shares, [*_state_premises(design, shares), *refusals, *stalls.values()])
+    return CertifiedColumn(shares, [*_state_premises(design, shares), *refusals, *limits.values()])
+
+
+def _is_edit_of_the_paper(method: AnyMethod) -> bool:
+    if not isinstance(method, ProtocolMethod):
+        return False
+    return method.readings.agree_on == "label" and bool(method.edits)
 
 
 def _state_premises(design: Design, shares: CertifiedShares) -> Iterator[str]:

@@ -19,7 +19,7 @@ def sum_up(ensemble: Ensemble, design: Design, parts: Sequence[CoreResults]) -> 
     marked, outputs = mark_edited(design, rules), ensemble.outputs
     rows = [*rows_of(marked, runs, shares, outputs.names)]
     notes = [note for part in parts for note in part.certified.notes]
-    notes += list_caveats(ensemble, marked, runs, rows)
+    notes += list_caveats(ensemble, marked, rows)
     # Programs find a method under the title that they have given it.
     given = {new.title: old.title for new, old in zip(marked.methods, design.methods, strict=True)}
     return Experiment(

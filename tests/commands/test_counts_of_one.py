@@ -62,7 +62,7 @@ def test_commands_on_one_sample(command, status, capsys):
     assert found == status, text
     text += "".join(page.read_text("utf-8") for page in Path().glob("*.html"))
     # The number of a node is no count, as in "node 1 answers".
-    text = re.sub(r"(?i)(node|primary|leader) 1\b", "", " ".join(text.split()))
+    text = re.sub(r"(?i)(node|primary|leader) 1\b|nodes:", "", " ".join(text.split()))
     assert not [text[max(one.start() - 40, 0) : one.end()] for one in MISTAKE.finditer(text)]
 
 

@@ -169,17 +169,6 @@ def test_without_adaptive_liars_there_is_no_note_on_them(options, experiment):
 
 
 @pytest.mark.slow  # Runs experiments.
-def test_a_note_tells_where_probabilities_break_the_ties_of_a_protocol(experiment):
-    scores = 0.1 + 0.7 * np.eye(3)[[[0, 1], [0, 1], [0, 2], [0, 2]]]
-    truth = [0, 1]
-    options = {"methods": ["hardened", "hardened,support=1"], "liars": 0, "faults": 0}
-    (caveat,) = experiment(scores, truth, **options).caveats
-    assert caveat.startswith("hardened: without liars, probabilities break ties")
-    assert experiment(scores.argmax(axis=-1), truth, kind="votes", **options).caveats == ()
-    assert experiment(np.eye(3)[[truth] * 4] * 0.7 + 0.1, truth, **options).caveats == ()
-
-
-@pytest.mark.slow  # Runs experiments.
 @pytest.mark.parametrize(("profile", "warns"), [("experiments", False), ("paper", True)])
 def test_three_liars_of_seven_are_tolerated_by_the_profile_experiments(
     profile, warns, drawn, warned, recwarn

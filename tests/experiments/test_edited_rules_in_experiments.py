@@ -8,7 +8,7 @@ import pytest
 import poqi
 from poqi.experimenting import certified
 from poqi.main import main
-from poqi_core.protocols import hardened
+from poqi_core.protocols import hardened, published
 from tests.checker.helpers.edited_functions import edit
 
 VOTES = np.array([[0, 1, 2], [0, 1, 2], [1, 1, 2], [1, 0, 2]])
@@ -32,6 +32,15 @@ def test_a_profile_and_a_rule_inside_it_miss_what_an_edit_skips(liars, experimen
     assert [run.right[2] for (run,) in result.runs.values()] == [4 - liars, 0, 0]
     assert result.edited_rules == (PLACE,)
     assert f"Note: the rules in poqi_core are edited ({PLACE})." in result.notes
+
+
+@pytest.mark.filterwarnings("error:.*not certified")
+def test_an_edit_of_the_paper_gets_a_note_and_no_warning(experiment, monkeypatch):
+    monkeypatch.setattr(certified, "PROFILES_TO_CERTIFY", ("paper",))
+    edit(monkeypatch, published, "_take_sample", "Clause.SAMPLE", "Clause.MEDIAN")
+    result = experiment(VOTES, TRUTH, kind="votes", methods="paper", liars=0)
+    assert result.rows[0].certified is None
+    assert "paper (edited): edits of the paper get no certificate." in result.notes
 
 
 def test_nodes_that_an_edit_lets_differ_have_each_an_accuracy(experiment, monkeypatch):

@@ -1,6 +1,7 @@
 """The figures of ``poqi.experiment``, beside an enumeration, ``poqi evaluate`` and ``certify``."""
 
 import json
+import re
 from functools import partial
 from itertools import product
 
@@ -222,7 +223,7 @@ def test_seeds_vary_only_where_they_change_the_figure(experiment) -> None:
     assert row.accuracy == found.rows[1].accuracy == pytest.approx(np.mean(shares))
     assert row.low == pytest.approx(stats.t.interval(0.95, 2, row.accuracy, stats.sem(shares))[0])
     assert "3 seeds" in repr(found)
-    assert "varies" in repr(found).splitlines()[0]
+    assert re.search(r"^method .* varies$", repr(found), re.M)
 
 
 def test_each_honest_node_applies_a_function_to_what_it_has_received(drawn, experiment) -> None:

@@ -61,7 +61,7 @@ def test_the_printed_table_is_in_per_cent_and_rounds_a_bound_down(found: poqi.Ex
         accuracy=2 / 3, low=0.5, high=0.75, differ=0.1, certified=2 / 3, p_value=0.0009
     )
     other = row._replace(faulty_nodes="eve", p_value=0.001)
-    lines = repr(poqi.Experiment((row, other), found.nodes, 30, 1, {})).splitlines()
+    lines = repr(poqi.Experiment((row, other), found.nodes, 30, 1, {})).splitlines()[-7:]
     assert lines[3].split()[-5:] == ["66.67", "50.00–75.00", "10.00", "66.66", "<0.001"]
     assert (lines[5], lines[6].split()[-1]) == ("* x, 1 liar: eve", "0.001")
     assert repr(pickle.loads(pickle.dumps(found))) == repr(found)
@@ -189,8 +189,8 @@ def test_the_first_example_of_the_guide_prints_what_it_shows(tmp_path, monkeypat
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("COLUMNS", "80")
     exec(EXAMPLES[0], names := {})
-    shown = re.findall(r"^```text\n(.*?)^\.\.\.\n```$", GUIDE, re.M | re.S)[0]
-    assert capsys.readouterr().out.startswith(shown)
+    shown = re.findall(r"^```text\n\.\.\.\n(.*?)^```$", GUIDE, re.M | re.S)[0]
+    assert capsys.readouterr().out.endswith(shown)
     names["found"].save("figure.svg")
     words, published = (
         re.findall("<text[^>]*>([^<]*)<", file.read_text("utf-8"))

@@ -75,7 +75,7 @@ def test_both_commands_print_one_accuracy(
     options = "--attacks", "random", "--liars", "0", "--workers", "1", "--store", str(tmp_path)
     rows = run("experiment", "--methods", *methods, *options)["rows"]
     assert [row["accuracy"] for row in rows] == [
-        evaluated.get(m, evaluated["poqi"]) for m in methods
+        evaluated.get(m, evaluated["poqi_at_nodes"]) for m in methods
     ]
     assert all(row["accuracy"] >= (row["certified"] or 0) for row in rows)
 

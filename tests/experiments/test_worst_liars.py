@@ -39,7 +39,7 @@ def test_the_command_suggests_one_for_the_same_answers_and_rule(capsys, monkeypa
     asked += " --methods 'synchronous+my rules.py:second' --attacks random --seeds 2 --workers 1"
     assert main(shlex.split(asked)) == 0
     printed = capsys.readouterr().out
-    result = printed.partition("This schema")[0]
+    result = printed[printed.index("In % of") :]
     own = [line for line in result.splitlines() if not line.startswith("  poqi ")]
     assert max(map(len, own)) <= 80
     check_finds_bob(printed, capsys)
@@ -63,7 +63,7 @@ def test_every_table_and_the_figure_name_the_liars(liars, drawn, experiment):
     for ending in "tex", "md", "svg":
         found.save(f"found.{ending}")
     without_notes = [
-        str(found).partition("In % of")[0],
+        str(found).partition("\n\nmethod ")[2],
         re.sub("(?m)^%.*", "", Path("found.tex").read_text()),
         Path("found.md").read_text("utf-8").partition("In % of")[0],
         " ".join(re.findall("<text[^>]*>([^<]*)<", Path("found.svg").read_text("utf-8"))),

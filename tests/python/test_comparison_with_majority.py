@@ -34,6 +34,7 @@ def test_text_and_page_have_the_comparison_once(lost, verdict, network):
     for shown in str(result), unescape(result._repr_html_()):
         assert shown.count(f"PoQI is ahead on 0 samples, majority on {lost}") == 1
         assert shown.count(verdict) == 1
+        assert "Summed" not in shown
         assert ("majority is better" in shown) == ("beyond chance" in verdict)
 
 
@@ -49,7 +50,10 @@ def test_the_sum_over_the_nodes_says_which_method_is_better(won, better, name):
     accuracy = accuracy_of(decided, np.zeros(7, int), [0, 1, 2], np.ones(3), 0)
     assert accuracy.against_majority[:2] == (won, 1)
     assert accuracy.better_method == better
-    assert name in accuracy.against_majority.sentences(better)[-1]
+    first, second, third = accuracy.describe_tests()
+    assert first == f"Every honest node right: PoQI is ahead on {won} samples, majority on 1."
+    assert second.startswith("So PoQI's lead may be chance")
+    assert third.startswith(f"Summed over single nodes, {name}")
 
 
 def test_without_true_labels_nothing_is_compared():
@@ -61,13 +65,16 @@ def test_without_true_labels_nothing_is_compared():
 @pytest.mark.slow
 def test_json_counts_the_rows_of_the_table_of_samples(capsys):
     assert main(["evaluate", "--profile", "hardened", "--samples", "2000", "--json"]) == 0
-    found = json.loads(capsys.readouterr().out)["against_majority"]
+    fields = json.loads(capsys.readouterr().out)
+    found, of_nodes = fields["against_majority"], fields["nodes_against_majority"]
     frame = poqi.evaluate(profile="hardened", samples=2000).to_frame()
     ours, theirs = frame.poqi.eq(frame.truth), frame.majority.eq(frame.truth)
     assert found["poqi_ahead"] == (ours & ~theirs).sum() == 3
     assert found["majority_ahead"] == (theirs & ~ours).sum() == 2
     assert found["p_value"] == pytest.approx(1)
     assert found["better"] == "poqi"
+    lead = 2000 * (fields["accuracy"]["poqi_at_nodes"] - fields["accuracy"]["majority"])
+    assert of_nodes["poqi_ahead"] - of_nodes["majority_ahead"] == round(lead)
 
 
 @pytest.mark.slow

@@ -23,7 +23,6 @@ from poqi_runner.experiments.methods import (
 from poqi_runner.experiments.missing_votes import describe_outvoting
 from poqi_runner.experiments.premises import NoCertificateError, check_premises
 from poqi_runner.experiments.rows import ExperimentRow
-from poqi_runner.experiments.schedule import Runs
 from poqi_runner.experiments.user_code import ExperimentError
 from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.kinds.repeated_names import warnings_about_repeated_names
@@ -95,7 +94,7 @@ def warn_of_memory(before: dict[str, Integers], after: dict[str, Integers]) -> I
 
 
 def list_caveats(
-    ensemble: Ensemble, design: Design, runs: Runs, rows: Sequence[ExperimentRow]
+    ensemble: Ensemble, design: Design, rows: Sequence[ExperimentRow]
 ) -> Iterator[str]:
     """Yield the notes that say why an accuracy may be too high, or a certificate lower."""
     outputs = ensemble.outputs
@@ -110,17 +109,6 @@ def list_caveats(
         yield (
             f"{titles}: late messages can leave out up to f honest votes, which lowers certified. "
             "No attack here, not even adaptive, delays messages."
-        )
-    counted = (method for method in design.methods if _breaks_ties_by_scores(ensemble, method))
-    with_ties = {
-        title
-        for (title, _, liars), results in runs.items()
-        if not liars and results[0].decided_by.get("tie_break")
-    }
-    if titles := _join(counted, with_ties):
-        yield (
-            f"{titles}: without liars, probabilities break ties, as in poqi evaluate. With liars, "
-            "nodes sign only labels, and rewards break ties."
         )
 
 
@@ -190,12 +178,6 @@ def _is_geometric_median(method: AnyMethod) -> bool:
 
 def _is_published(method: AnyMethod) -> bool:
     return isinstance(method, ProtocolMethod) and method.readings.agree_on == "label"
-
-
-def _breaks_ties_by_scores(ensemble: Ensemble, method: AnyMethod) -> bool:
-    if ensemble.outputs.are_votes or not isinstance(method, ProtocolMethod):
-        return False
-    return method.is_counted(ensemble, liars=())
 
 
 def _join(methods: Iterable[AnyMethod], among: set[str] | None = None) -> str:

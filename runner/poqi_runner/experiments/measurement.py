@@ -7,7 +7,6 @@ from typing import NamedTuple
 import numpy as np
 
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_runner.agreement.vote import vote_on
 from poqi_runner.experiments.lying import Conspiracy, RunSetting
 from poqi_runner.experiments.methods import (
     AnyMethod,
@@ -19,8 +18,7 @@ from poqi_runner.experiments.methods import (
 )
 from poqi_runner.simulation.evidence import EvidenceLog
 from poqi_runner.simulation.network import SendingOrder
-from poqi_runner.simulation.run import Simulation
-from poqi_runner.votes import NodeAnswers
+from poqi_runner.simulation.run import Simulation, decide_without_messages
 from poqi_runner.voting.accuracy import nodes_differ
 from poqi_runner.voting.decisions import UNDECIDED, count_decisions
 from poqi_runner.voting.tally import Integers, find_unanswered
@@ -102,25 +100,15 @@ def _measure_one(
     )
 
 
-def _restore_answers(ensemble: Ensemble) -> NodeAnswers:
-    outputs = ensemble.outputs
-    answers = NodeAnswers(outputs.votes, outputs.names, classes=(), samples=())
-    if outputs.are_votes:
-        return answers
-    return answers._replace(scores=lambda samples: outputs.vectors[:, samples])
-
-
 def _run_protocol(
     ensemble: Ensemble, conspiracy: Conspiracy, method: ProtocolMethod, liars: tuple[int, ...]
 ) -> _Decisions:
-    if method.is_counted(ensemble, liars):
-        vote = vote_on(_restore_answers(ensemble), method.make_rules(ensemble))
-        # Edited rules can let honest nodes differ, and only a simulation has the labels of each.
-        if vote.run is None or vote.run.has_one_history:
-            return _Decisions(np.tile(vote.labels, (ensemble.outputs.nodes, 1)), vote.decided_by)
-    config = method.make_config(ensemble)
+    config, vectors = method.make_config(ensemble), ensemble.outputs.vectors
+    # An edit can change what the nodes agree on, or let them differ.
+    if method.is_counted(ensemble, liars) and not method.edits:
+        labels, decided_by = decide_without_messages(config, vectors)
+        return _Decisions(np.tile(labels, (config.nodes, 1)), decided_by)
     attack = conspiracy.against_protocol(config)
-    vectors = ensemble.outputs.vectors
     run = Simulation(config, vectors, attack, SendingOrder(), is_plain=ensemble.simulate).run()
     return _Decisions(run.labels, run.agreed.decided_by)
 

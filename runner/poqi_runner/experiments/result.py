@@ -146,7 +146,7 @@ class Experiment:
         return {name: [getattr(row, name) for row in self.rows] for name in ExperimentRow._fields}
 
     def __repr__(self) -> str:
-        return f"{as_text(self.rows)}\n\n" + "\n".join(map(fitted, self.notes))
+        return "\n".join([*map(fitted, self.notes), "", as_text(self.rows)])
 
     def _repr_html_(self) -> str:
         if find_spec("matplotlib") is None:

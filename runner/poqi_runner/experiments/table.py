@@ -13,7 +13,7 @@ from textwrap import wrap
 from tabulate import tabulate
 
 from poqi_common.output import MARK
-from poqi_common.terminal import columns, fitted
+from poqi_common.terminal import columns, fits_screen, fitted
 from poqi_common.words import counted, listed, percent, percent_at_least
 from poqi_runner.experiments.latex import escape_latex
 from poqi_runner.experiments.rows import ExperimentRow, state_assumptions
@@ -36,7 +36,7 @@ _SETTINGS = r"""\providecommand{\toprule}{\hline}%
 
 
 def as_text(rows: Sequence[ExperimentRow]) -> str:
-    """Return the table for a terminal."""
+    """Return the table for a terminal; one that is longer than a screen ends with its head too."""
     head, *figures = _format_figures(rows)
     widths = [max(map(len, column)) + 2 for column in zip(head, *figures, strict=True)]
     room = columns() - sum(widths)
@@ -54,6 +54,8 @@ def as_text(rows: Sequence[ExperimentRow]) -> str:
                 lines += [fitted(titles[place]), format_line("", figures[place])]
             else:
                 lines.append(format_line(titles[place], figures[place]))
+    if not fits_screen("\n".join(lines)):
+        lines += lines[1], lines[0]
     return "\n".join(lines)
 
 

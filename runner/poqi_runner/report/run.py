@@ -122,8 +122,7 @@ def _accuracy(findings: VoteFindings, accuracy: Accuracy) -> Markup:
     )
     content = [bar_chart(bars)]
     if sentences := describe_paired_test(findings):
-        meaning = "A method is ahead where more honest nodes are right by it."
-        content.append(tag("p.verdict", " ".join([*sentences, meaning])))
+        content.append(tag("p.verdict", " ".join(sentences)))
     return section("Accuracy beside the baselines", caption, *content, is_half=True)
 
 

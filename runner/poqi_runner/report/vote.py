@@ -32,6 +32,7 @@ from poqi_runner.voting.findings import (
     VoteFindings,
     count_running,
     describe_paired_test,
+    find_other_accuracy_of_nodes,
     has_truth,
     voter_records,
 )
@@ -338,8 +339,12 @@ def _accuracies(
     caption = "  ".join([f"Right answers on {total} with a true label.", *notes])
     # The page of a simulation has this test beside the baselines.
     is_simulated = findings.run and findings.run.settings
-    against_majority = "" if is_simulated else " ".join(describe_paired_test(findings))
-    return Accuracies("Accuracy", caption, (agreed, *bars), verdict, against_majority)
+    sentences = [] if is_simulated else describe_paired_test(findings)
+    bars.insert(0, agreed)
+    if at_nodes := find_other_accuracy_of_nodes(findings):
+        bars.insert(1, _bar("at PoQI's nodes", at_nodes.share, "agreed"))
+        sentences.insert(0, f"PoQI's nodes {at_nodes.reason}.")
+    return Accuracies("Accuracy", caption, (*bars,), verdict, " ".join(sentences))
 
 
 def _bar(name: str, share: float, role: str, coverage: str = "") -> Bar:

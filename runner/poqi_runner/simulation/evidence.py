@@ -1,14 +1,14 @@
 """The evidence on which each simulated honest node has agreed, as a table of votes."""
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple, TypeAlias
 
 import numpy as np
 from numpy.typing import NDArray
 
 from poqi_core import Label
-from poqi_core.messages.message_types import Evidence
-from poqi_core.messages.prediction import ABSTAINS, labels_of
+from poqi_core.messages.message_types import Evidence, SignedPrediction
+from poqi_core.messages.prediction import ABSTAINS, Batch, labels_of
 
 SignedLabels: TypeAlias = tuple[tuple[int, Label], ...]
 """The evidence for one sample, as ``(node, label)``.  It is empty if none was agreed."""
@@ -17,6 +17,14 @@ SignedLabels: TypeAlias = tuple[tuple[int, Label], ...]
 def read_signed_labels(evidence: Evidence) -> SignedLabels:
     """Return who has signed which label in the evidence for one input."""
     return tuple((signed.node, labels_of(signed.label)[0]) for signed in evidence)
+
+
+def sign_as_batch(votes: NDArray[np.int64], nodes: Iterable[int], first_sample: int) -> Evidence:
+    """Return the evidence in which ``nodes`` sign their rows of ``votes``, each as one batch."""
+    return tuple(
+        SignedPrediction(node, first_sample, Batch(0, tuple(votes[node].tolist())))
+        for node in nodes
+    )
 
 
 class AgreedVotes(NamedTuple):

@@ -40,17 +40,43 @@ class MajorityComparison(NamedTuple):
         ahead, behind = int((poqi > majority).sum()), int((poqi < majority).sum())
         return cls(ahead, behind, paired_test(poqi, majority))
 
-    def sentences(self, better: str | None) -> list[str]:
-        """Return the result as lines of a report; ``better`` is :attr:`Accuracy.better_method`."""
-        ahead, p_value = counted(self.poqi_ahead, "sample"), p_as_text(self.p_value)
-        counts = f"PoQI is ahead on {ahead}, majority on {self.majority_ahead:,}"
-        if better is None:
-            return [f"{counts}: neither is better ({p_value})."]
+    @property
+    def leader(self) -> str | None:
+        """``poqi`` or ``majority``, by the samples on which each is ahead; None if they tie."""
+        if self.poqi_ahead == self.majority_ahead:
+            return None
+        return "poqi" if self.poqi_ahead > self.majority_ahead else "majority"
+
+    def describe_verdict(self, better: str | None) -> str:
+        """Say whether the lead of the method ``better`` can be chance, within a sentence."""
         name = "PoQI" if better == "poqi" else better
         verdict = f"{name} is better: beyond chance"
-        if self.p_value >= SIGNIFICANCE:
+        if better is None:
+            verdict = "neither is better"
+        elif self.p_value >= SIGNIFICANCE:
             verdict = f"{name}'s lead may be chance"
-        return [f"{counts}.", f"Summed over the honest nodes, {verdict} ({p_value})."]
+        return f"{verdict} ({p_as_text(self.p_value)})"
+
+
+class NodesAccuracy(NamedTuple):
+    """How often every honest node of the protocol has the true label.
+
+    Attributes:
+        against_majority: the test of these samples against those of the majority vote.
+        lacking: what a counted vote has used and nodes do not have, such as ``weights``; "" unless
+            it changes which samples are right.
+    """
+
+    share: float
+    against_majority: MajorityComparison
+    lacking: str = ""
+
+    @property
+    def reason(self) -> str:
+        """Why the nodes differ from the counted vote, as what follows the word "nodes"."""
+        return (
+            "cannot break ties by scores" if self.lacking == "scores" else f"have no {self.lacking}"
+        )
 
 
 class Accuracy(NamedTuple):
@@ -63,7 +89,8 @@ class Accuracy(NamedTuple):
         by_node: honest node -> its own accuracies.
         differing: the shares of all samples for which two honest nodes get different labels.
         vote_seconds: the time of the vote, without this comparison.
-        against_majority: None in the results of releases that had no such test.
+        against_majority: the test of the sum over the honest nodes.  It and ``at_nodes`` are None
+            in the results of releases that did not have them.
     """
 
     of_models: tuple[float, ...]
@@ -72,6 +99,7 @@ class Accuracy(NamedTuple):
     differing: Shares
     vote_seconds: float
     against_majority: MajorityComparison | None = None
+    at_nodes: NodesAccuracy | None = None
 
     @property
     def better_method(self) -> str | None:
@@ -83,6 +111,34 @@ class Accuracy(NamedTuple):
         if round(lead, 12) == 0:  # Shares of equal sums can differ by rounding.
             return None
         return "poqi" if lead > 0 else "majority"
+
+    def describe_tests(self) -> list[str]:
+        """Return lines on the tests against the majority; that of ``at_nodes`` comes first."""
+        if self.against_majority is None:
+            return []
+        of_sum = self.against_majority.describe_verdict(self.better_method)
+        if self.at_nodes is None:
+            return [f"Summed over single nodes, {of_sum}."]
+        _, test, lacking = self.at_nodes
+        lead, second = "", []
+        if lacking:
+            lead, second = "At its nodes, ", [f"With {lacking}, {of_sum}."]
+        elif any(map(self._has_single_nodes_right, ("poqi", "majority"))):
+            lead, second = "Every honest node right: ", [f"Summed over single nodes, {of_sum}."]
+        ahead, verdict = counted(test.poqi_ahead, "sample"), test.describe_verdict(test.leader)
+        counts = f"{lead}PoQI is ahead on {ahead}, majority on {test.majority_ahead:,}."
+        return [counts, f"So {verdict}.", *second]
+
+    def _has_single_nodes_right(self, method: str) -> bool:
+        """Return whether some honest node is right by ``method`` where another is not."""
+        return any(shares[method] > self.of_all[method] for shares in self.by_node.values())
+
+
+class LabelsOfNodes(NamedTuple):
+    """What nodes decide, in place of a counted vote that uses what they are ``lacking``."""
+
+    labels: Integers
+    lacking: str
 
 
 class VoterRecords(NamedTuple):
@@ -144,11 +200,17 @@ def nodes_differ(decided: Integers) -> NDArray[np.bool_]:
 
 
 def accuracy_of(
-    decided: Integers, wanted: Integers, honest: list[int], of_models: Floats, vote_seconds: float
+    decided: Integers,
+    wanted: Integers,
+    honest: list[int],
+    of_models: Floats,
+    vote_seconds: float,
+    by_nodes: LabelsOfNodes | None = None,
 ) -> Accuracy:
     """Compare the labels that the ``honest`` nodes have ``decided`` with the ``wanted`` ones.
 
     ``decided`` has the shape (methods, honest nodes, samples), with one node if all decide alike.
+    ``by_nodes`` is for a counted vote that has used more than nodes have.
     """
 
     def shares(flags: NDArray[np.bool_]) -> Shares:
@@ -157,13 +219,19 @@ def accuracy_of(
 
     is_right = (decided == wanted)[..., wanted != ABSTAINS]
     each = [shares(own) for own in is_right.swapaxes(0, 1)]
-    # To ask that every honest node is right would favour PoQI, whose nodes agree by design.
-    poqi, majority = (is_right[METHODS.index(name)].sum(axis=0) for name in ("poqi", "majority"))
+    poqi, majority = (is_right[METHODS.index(name)] for name in ("poqi", "majority"))
+    at_nodes, lacking = poqi.all(axis=0), ""
+    if by_nodes is not None:
+        at_nodes = (by_nodes.labels == wanted)[wanted != ABSTAINS]
+        lacking = "" if np.array_equal(at_nodes, poqi[0]) else by_nodes.lacking
+    test = MajorityComparison.of(at_nodes.astype(np.int64), majority.all(axis=0).astype(np.int64))
     return Accuracy(
         tuple(of_models.tolist()),
         shares(is_right.all(axis=1)),
         dict(zip(honest, each * (len(honest) // len(each)), strict=True)),
         shares(nodes_differ(decided)),
         vote_seconds,
-        MajorityComparison.of(poqi, majority),
+        # To ask that every honest node is right favours PoQI, whose nodes agree by design.
+        MajorityComparison.of(poqi.sum(axis=0), majority.sum(axis=0)),
+        NodesAccuracy(int(at_nodes.sum()) / max(len(at_nodes), 1), test, lacking),
     )

@@ -12,7 +12,7 @@ from poqi_core.node.step_outputs import DecisionRule
 from poqi_runner.reading.label_match import LabelMatch
 from poqi_runner.simulation.run import SimulatedRun
 from poqi_runner.votes import KeyColumns, NodeAnswers
-from poqi_runner.voting.accuracy import Accuracy, VoterRecords
+from poqi_runner.voting.accuracy import Accuracy, NodesAccuracy, VoterRecords
 from poqi_runner.voting.answer_array import AgreedAnswers, answers_of, in_type
 from poqi_runner.voting.capture import Counting, DecidingBloc, deciding_bloc
 from poqi_runner.voting.certainty import Certainty, Evidence, certainty_of
@@ -324,9 +324,13 @@ def has_truth(findings: VoteFindings) -> bool:
 def describe_paired_test(findings: VoteFindings) -> list[str]:
     """Return sentences on an evaluation's test against the majority; none without true labels."""
     accuracy = findings.accuracy if has_truth(findings) else None
-    if accuracy is None or accuracy.against_majority is None:
-        return []
-    return accuracy.against_majority.sentences(accuracy.better_method)
+    return [] if accuracy is None else accuracy.describe_tests()
+
+
+def find_other_accuracy_of_nodes(findings: VoteFindings) -> NodesAccuracy | None:
+    """Return the accuracy of the nodes, if they are right on other samples than a counted vote."""
+    at_nodes = findings.accuracy.at_nodes if findings.accuracy and has_truth(findings) else None
+    return at_nodes if at_nodes and at_nodes.lacking else None
 
 
 def voter_records(findings: VoteFindings) -> VoterRecords:

@@ -36,7 +36,7 @@ def certify(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, capsys):
 @pytest.mark.slow
 def test_the_table_and_the_page_name_the_liars_that_do_most_and_least_harm(certify) -> None:
     text = certify("-f 1 --verbose --html report.html")
-    assert text.splitlines()[2:7] == [
+    assert text[text.index("% of samples") :].splitlines()[:5] == [
         "% of samples           certified  breakable   differ  blocked  conflict  spoiled",
         "                        at least    at most  at most  at most   at most  at most",
         "PoQI, hardened             50.00      50.00     0.00     0.00     50.00    50.00",

@@ -44,7 +44,7 @@ def command(data: Path, *options: str) -> list[str]:
 
 
 @pytest.mark.slow  # Computes certificates.
-def test_every_method_has_a_row_and_the_last_lines_are_the_scope_and_a_witness(
+def test_every_method_has_a_row_between_the_scope_and_a_witness(
     data: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     assert main(command(data, "-f", "1")) == 0
@@ -56,7 +56,7 @@ def test_every_method_has_a_row_and_the_last_lines_are_the_scope_and_a_witness(
     assert rows["PoQI, paper"][3] == "100.00", "a silent primary blocks everybody"
     assert rows["PoQI, hardened"][2:4] == ["0.00", "0.00"], "agrees, and ends"
     assert rows["majority voting"][0] == "33.33", "a tie of two against two counts as lost"
-    assert shown.out.splitlines()[-10:-4] == [
+    assert shown.out[shown.out.index("Scope\n") :].splitlines()[:6] == [
         "Scope",
         "  protocol    N=4 nodes, with thresholds for f=1",
         "  faults      any 1 of them faulty (4 choices)",
@@ -118,11 +118,12 @@ def test_verbose_adds_single_choices_of_liars_and_changes_no_other_line(data: Pa
     # With -f 2, hardened is undetermined at once, and only the baselines have figures.
     asked = command(data, "-f", "2", "--profile", "hardened")
     main(asked)
-    *plain, hint = capsys.readouterr().out.splitlines()
+    plain = capsys.readouterr().out.splitlines()
     main([*asked, "--verbose"])
-    *verbose, seconds = capsys.readouterr().out.splitlines()
-    assert hint.startswith("--verbose adds which liars")
-    assert seconds.endswith(" s")
+    verbose = capsys.readouterr().out.splitlines()
+    (place,) = [at for at, line in enumerate(plain) if line.startswith("--verbose adds which")]
+    del plain[place]
+    assert verbose.pop(place).endswith(" s")
     assert any(line.startswith("  most harm: node ") for line in verbose)
     assert [line for line in verbose if " harm: node " not in line] == plain
 

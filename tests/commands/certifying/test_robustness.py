@@ -27,7 +27,7 @@ def test_a_sentence_a_table_and_the_scope(capsys: pytest.CaptureFixture[str]) ->
     assert main(["robustness", "--samples", "40"]) == 0
     shown = capsys.readouterr()
     assert shown.err == ""
-    sentence, table, scope = shown.out.strip().split("\n\n")
+    scope, table, sentence = shown.out.strip().split("\n\n")
     header, honest, *single, pair = table.splitlines()
     assert header.split("  ")[0] == "right labels in %"
     assert honest.startswith("nobody lies")

@@ -116,7 +116,8 @@ def test_only_what_the_rule_gets_right_without_liars_is_spoiled(certify):
 @pytest.mark.slow
 def test_a_long_name_keeps_the_columns_and_a_remark_names_the_premises(certify):
     _, output, _ = certify("--rule rules.py:first_of_three_alike --profile synchronous")
-    rows = [line for line in output.splitlines() if line.startswith(("PoQI,", "synchronous+"))]
+    table = output.partition("% of samples")[2]
+    rows = [line for line in table.splitlines() if line.startswith(("PoQI,", "synchronous+"))]
     assert rows[0].index(".") == rows[1].index(".")
     assert "was only tested" in " ".join(output.split())
 
@@ -138,7 +139,7 @@ def test_the_table_fits_80_columns_and_says_which_rows_lose_a_tie(certify, monke
 def test_a_long_name_stays_in_its_row_if_that_fits(width, has_own_line, certify, monkeypatch):
     monkeypatch.setenv("COLUMNS", str(width))
     _, output, _ = certify("--rule rules.py:first_of_three_alike --profile synchronous")
-    row = next(line for line in output.splitlines() if line.startswith("synchronous+first"))
+    *_, row = (line for line in output.splitlines() if line.startswith("synchronous+first"))
     assert len(row) == (len("synchronous+first_of_three_alike") if has_own_line else width)
 
 

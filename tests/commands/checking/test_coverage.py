@@ -1,6 +1,7 @@
 """``poqi check --coverage``: ``checking.coverage`` and ``analyses.rule_coverage``."""
 
 import json
+import re
 from dataclasses import replace
 from random import Random
 
@@ -101,6 +102,18 @@ def test_the_list_follows_an_edit(few_runs, monkeypatch) -> None:
     edit(monkeypatch, published, "_take_sample", "Clause.SAMPLE", "Clause.MEDIAN")
     counts = measure_coverage(asked(), Budget()).counts
     assert (counts["sample"], counts["median"]) == (0, 5)
+
+
+@pytest.mark.slow
+def test_only_the_shipped_rules_are_described(few_runs, monkeypatch, capsys) -> None:
+    assert check("-n 4 -f 1 --property validity --coverage") == 0
+    assert "III.1: sum(vo)/N >= 0.5" in capsys.readouterr().out
+    edit(monkeypatch, published, "_take_sample", "Clause.SAMPLE", "Clause.MEDIAN")
+    assert check("-n 4 -f 1 --property validity --coverage") == 0
+    text = capsys.readouterr().out
+    assert re.search(r"^rejection +\d+  III\.1$", text, re.M)
+    assert "the rules are only named" in " ".join(text.split())
+    assert re.search(r"^Rules that no random run has reached: sample\b", text, re.M)
 
 
 @pytest.mark.slow

@@ -102,7 +102,7 @@ def test_the_four_lead_with_the_verdicts_of_their_own_question(capsys) -> None:
     assert [row["verdict"] for row in four] == [row["verdict"] for row in alone]
     assert [row["verdict"] for row in four] == ["holds", "violated", "holds", "violated"]
     verbose = checked(f"{TWO_NODES} --verbose", capsys)[1]
-    commands = re.findall(r"\nagreement: violated.*\n(.*)", verbose)
+    commands = re.findall(r"^agreement: violated.*\n(.*)", verbose, re.M)
     assert ["--network rounds" in command for command in commands] == [True, False]
     for command in commands:
         _, shown = checked(f"{command.removeprefix('  poqi check')} --workers 1", capsys)

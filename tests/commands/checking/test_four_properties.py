@@ -220,7 +220,8 @@ def side_by_side(capsys, monkeypatch):
         monkeypatch.setattr(four_properties, "answer", answer)
         monkeypatch.setattr(four_properties, "parse_patterns", lambda text: None)
         assert main(["compare", "--paper", "--workers", "1", *options.split()]) == 0
-        return capsys.readouterr().out.partition("\ntotal order  ")[2].splitlines()[2:]
+        reasons, _, rest = capsys.readouterr().out.partition("The paper's four properties")
+        return [*reasons.splitlines(), *rest.partition("\ntotal order  ")[2].splitlines()[2:]]
 
     return lines
 
@@ -247,7 +248,7 @@ def test_side_by_side_named_samples_are_offered_for_the_papers_violations_among_
     violated, options, end, side_by_side
 ) -> None:
     text = "\n".join(side_by_side(violated, options))
-    assert text.partition("\n\nNext, ")[0].endswith(end)
+    assert re.search(f"{re.escape(end)}\n\n(Next, |Stronger)", text)
     is_named = (violated, options) == ("agreement", "--verbose")
     assert ("stays violated. With 5 nodes, agreement stays violated." in text) == is_named
     assert ("If messages carry a sample number" in text) == is_named
@@ -272,7 +273,7 @@ def test_side_by_side_ends_with_the_next_command(violated, rest, options, side_b
 @pytest.mark.parametrize("options", ["", "--verbose"])
 def test_side_by_side_participation_is_only_for_the_full_answer(options, side_by_side) -> None:
     lines = side_by_side("participation", options)
-    assert (lines[0] == "Stronger than validity, and not in the paper:") == bool(options)
+    assert ("Stronger than validity, and not in the paper:" in lines) == bool(options)
     assert ("participation: a run violates it." in lines) == bool(options)
 
 
@@ -281,7 +282,7 @@ def test_side_by_side_only_an_equal_cause_is_called_the_same(side_by_side, monke
     monkeypatch.setattr(
         four_properties, "_describe_violation", lambda result: ("a lie", causes[result.name])
     )
-    assert side_by_side(" ".join(causes), "--verbose")[3:9:2] == [
+    assert side_by_side(" ".join(causes), "--verbose")[0:6:2] == [
         "agreement: a lie. One rule.",
         "total order: a lie. Another rule.",
         "participation: a lie.",

@@ -45,7 +45,8 @@ def test_table_python_and_compare_say_the_same_of_validity(options, word) -> Non
     assert "validity" not in result.verdicts
     flags = " ".join(f"--{name} {value}" for name, value in options.items())
     fields = report(f"-n 4 -f 1 --predictions AAAA --max-seconds 1e-9 {flags}")
-    row = Comparison(fields, fields).as_text(is_verbose=False).splitlines()[1]
+    table = Comparison(fields, fields).as_text(is_verbose=False).partition("\nproperty ")[2]
+    row = table.splitlines()[1]
     assert re.split("  +", row) == ["validity", word, word]
 
 

@@ -238,7 +238,7 @@ def test_the_comparison_with_the_paper_says_what_validity_assumes() -> None:
     result = PropertyResult("validity", Verdict.HOLDS, method=CheckMethod.ASSUMED, reason="links")
     assumed = replace(scope, answer=replace(scope.answer, results=(result,)))
     text = PaperComparison(assumed, scope).as_text(is_verbose=False)
-    assert "\nvalidity: holds; assumed: reliable links.\n" in text
+    assert text.startswith("validity: holds; assumed: reliable links.\n")
 
 
 def test_an_open_verdict_for_one_sample_is_shown_if_two_are_not_checked() -> None:

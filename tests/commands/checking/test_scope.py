@@ -11,7 +11,7 @@ from poqi_checker.poqi_protocol.conformance.explanation import Premise
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, unanswered
 from poqi_checker.question import Question, properties_named
 from poqi_checker.verdict import Verdict
-from poqi_core.readings import HARDENED
+from poqi_core.readings import HARDENED, PROFILES
 
 
 @pytest.fixture(autouse=True)
@@ -133,3 +133,9 @@ def test_random_runs_are_a_test_only_of_a_holds(methods, runs, tested, monkeypat
 def test_the_scope_begins_with_how_far_the_search_got(method, stop, extent) -> None:
     sentence = scope_text.describe_scope(answered(method, exhausted=stop))
     assert sentence.startswith(f"Scope: {extent} ")
+
+
+def test_the_scope_of_a_broadcast_names_its_rounds_and_no_views() -> None:
+    asked = Scope("synchronous", Question(5, 2, PROFILES["synchronous"], network="rounds"))
+    assert dict(scope_text.list_runs(asked))["bounds"] == "1 sample, 3 rounds per sample"
+    assert scope_text.describe_runs(asked).endswith(", 3 rounds a sample")

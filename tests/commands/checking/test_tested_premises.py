@@ -136,7 +136,7 @@ def test_compare_has_the_mark_in_its_table_and_ends_with_the_command(tmp_path: P
     unchanged = shutil.copytree(CORE, tmp_path / "old" / CORE.name)
     words = "poqi", "compare", *SMALL.split(), "--unchanged", str(unchanged), "--workers", "1"
     lines = run_with(tmp_path, *words).out.splitlines()
-    assert " ".join(" ".join(lines[:4]).split()).count(MARK) == 1
+    assert " ".join(" ".join(lines).split()).partition("unchanged yours")[2].count(MARK) == 1
     assert [line for line in lines if "--engine" in line] == [lines[-1]]
     compared = json.loads(run_with(tmp_path, *words, "--json").out)
     sides = (compared[side]["agreement"] for side in ("unchanged", "yours"))

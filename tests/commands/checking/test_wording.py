@@ -147,6 +147,9 @@ def test_a_repair_that_fails_with_two_samples_is_not_called_good() -> None:
         plain("holds for one sample", "violated"),
     )
     assert Comparison(before, after).as_text(is_verbose=False).splitlines() == [
+        "Scope",
+        "  bounds      4 views",
+        "",
         "Four:",
         "property   unchanged             yours",
         "agreement  violated              violated",
@@ -157,9 +160,6 @@ def test_a_repair_that_fails_with_two_samples_is_not_called_good() -> None:
         "",
         "1 verdict changed",
         "With 2 samples, your rules violate agreement.",
-        "",
-        "Scope",
-        "  bounds      4 views",
     ]
 
 
@@ -173,7 +173,7 @@ def test_a_change_with_two_samples_counts_but_a_limit_does_not() -> None:
     text = Comparison(broken, cut).as_text(is_verbose=False)
     assert "agreement with 2 samples: undetermined (the time was up)" in text
     assert "your rules violate" not in text
-    assert "\n0 verdicts changed, 1 undetermined\n" in text
+    assert text.endswith("\n0 verdicts changed, 1 undetermined")
 
 
 @pytest.mark.parametrize(
@@ -204,7 +204,7 @@ def test_the_unchanged_rules_can_be_those_of_an_earlier_release() -> None:
     results = [{"property": "agreement", "verdict": "violated", "steps": 9}]
     comparison = Comparison({"results": results, "scope": ""}, plain("holds", "violated"))
     lines = [line.split("  ") for line in comparison.as_text(is_verbose=False).splitlines()]
-    assert (lines[2][1], lines[5][1]) == ("not asked", "violated in 9 steps")
+    assert (lines[5][1], lines[8][1]) == ("not asked", "violated in 9 steps")
     assert comparison.as_json()["four_properties"]["changed"] == []
 
 
@@ -213,12 +213,13 @@ def test_a_single_question_has_its_changes_caveats_and_notes() -> None:
     before = {"results": [row("holds"), row("holds", "integrity")], "scope": ""}
     after = {"results": [violated, row("holds", "integrity")], "scope": "", "notes": ["edited"]}
     assert Comparison(before, after).as_text(is_verbose=False).splitlines() == [
+        "note: edited",
+        "",
         "property   unchanged  yours",
         "agreement  holds      violated",
         "integrity  holds      holds",
         "",
         "1 verdict changed",
-        "note: edited",
     ]
     assert len(Comparison(plain("holds", "holds"), after).changes) == 2
 
@@ -232,12 +233,14 @@ def test_a_comparison_tells_what_could_overturn_a_holds_of_yours() -> None:
     fails = row("holds") | {"violated_with_two_samples": True, "summary": "holds for one sample"}
     more = {"properties": ["agreement"], "change": "with 3 labels", "command": "poqi check"}
     report = {"results": [fails], "follow_ups": [more], "scope": ""}
-    assert Comparison(report, report).as_text(is_verbose=False).splitlines()[1:] == [
+    assert Comparison(report, report).as_text(is_verbose=False).splitlines() == [
+        "for a verdict on agreement with 3 labels:",
+        "  poqi check",
+        "",
+        "property   unchanged                   yours",
         "agreement  holds; 2 samples: violated  holds; 2 samples: violated",
         "",
         "0 verdicts changed",
-        "for a verdict on agreement with 3 labels:",
-        "  poqi check",
     ]
 
 
@@ -264,7 +267,7 @@ def test_a_holds_is_a_caveat_only_with_a_reason() -> None:
     of_a_custom_protocol = {"property": "safe", "verdict": "undetermined"}
     report = {"results": [assumed, row("holds", "integrity"), of_a_custom_protocol], "scope": ""}
     text = Comparison(report, report).as_text(is_verbose=False)
-    assert text.partition("0 verdicts changed, 1 undetermined\n")[2] == "agreement: holds (assumed)"
+    assert text.partition("\n\nproperty ")[0] == "agreement: holds (assumed)"
 
 
 RUN = replace(next(Question(4, 1).instances()).run("asynchronous", ()), deliveries=(None,) * 3)

@@ -61,7 +61,8 @@ def test_sentences_are_as_wide_as_the_terminal(
         # A command stays on one line, so that it can be copied.
         sentences = [line for line in out.splitlines() if not line.startswith("  poqi ")]
         assert max(map(len, sentences)) <= int(columns)
-        assert without_times(out) == without_times(whole)
+        # On a narrow screen, the notes move above the table.
+        assert sorted(without_times(out)) == sorted(without_times(whole))
     assert fitted("no result:\n  poqi check " + "x " * 60).splitlines()[1].startswith("  poqi ")
 
 
@@ -110,6 +111,19 @@ def test_a_search_of_counted_cases_estimates_its_rest(monkeypatch: pytest.Monkey
             progress.report(Progress(done, total, 1_000, 0, 0, 1024))
         last = clock.shown.getvalue().rpartition("\r")[2]
         assert f"48 of {total} cases, about {(total - 48) // 2} s left" in last
+
+
+@pytest.mark.parametrize(
+    ("total", "pace", "first"),
+    [(256, 5, 26), (256, 137, 20), (4_096, 1, 300), (8, 60, 3)],
+)
+def test_the_first_cases_of_a_search_give_no_estimate(total, pace, first, monkeypatch) -> None:
+    clock, progress = Clock(monkeypatch, is_terminal=True), SearchProgress()
+    for done in range(1, first + 1):
+        assert "left" not in clock.shown.getvalue()
+        clock.now += pace
+        progress.report(Progress(done, total, 1_000, 0, 0, 1024))
+    assert "s left" in clock.shown.getvalue()
 
 
 @pytest.mark.parametrize(

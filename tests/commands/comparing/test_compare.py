@@ -55,7 +55,7 @@ def test_an_edited_rule_beside_the_unchanged_one(tmp_path: Path) -> None:
     file.write_text(text.replace(rule, "return 2 * self.faults + 2", 1), encoding="utf-8")
     found = compare(tmp_path, "--unchanged", str(CORE))
     assert (found.returncode, found.stderr) == (1, "")
-    row = next(line for line in found.stdout.splitlines() if line.startswith("agreement"))
+    *_, row = (line for line in found.stdout.splitlines() if line.startswith("agreement"))
     assert row.split("  ") == ["agreement", "violated in 3 steps", "vacuous (premises only tested)"]
     assert "node 0 decided label A for sample 0 and node 1 decided label B" in found.stdout
     # The edited rules do not allow this run, so it is printed with the unchanged quorum.
@@ -133,7 +133,7 @@ def test_each_sentence_is_about_the_run_that_its_command_shows(tmp_path: Path) -
 
     properties = "--property", "agreement", "--property", "integrity"
     question = "-n", "2", "-f", "0", "--samples", "2", "--reading", "quorum=majority"
-    *_, sentence, command = poqi("compare", *question, *properties).splitlines()
+    sentence, command, *_ = poqi("compare", *question, *properties).splitlines()
     shown = " ".join(poqi(*command.split()[1:]).split())
     title, _, what = sentence.partition(": ")
     assert title == "agreement, under the unchanged rules"
@@ -157,7 +157,7 @@ def test_a_plain_comparison_asks_the_four_properties_with_two_samples(tmp_path: 
     found = poqi(words.split())
     assert found.returncode == 1
     lines = [" ".join(line.split()) for line in found.stdout.splitlines()]
-    assert lines[3] == "agreement violated holds"
+    assert lines[lines.index("property unchanged yours") + 2] == "agreement violated holds"
     assert "view-consistency violated in 3 steps holds for one sample" in lines
     command = f"poqi {words} --samples 2 --network rounds --property agreement --first"
     assert command in lines
@@ -186,7 +186,7 @@ LARGER_QUORUM = "return 2 * self.faults + 2"
 def test_a_new_violation_is_said_to_be_under_your_rules(tmp_path: Path) -> None:
     copy_core(tmp_path / "old", QUORUM, LARGER_QUORUM)
     found = compare(tmp_path, "--unchanged", "old", "--property", "integrity")
-    assert "\nagreement, under your rules: " in found.stdout
+    assert found.stdout.startswith("agreement, under your rules: ")
     assert "unchanged rules: " not in found.stdout
 
 

@@ -37,24 +37,31 @@ def test_each_size_of_the_majority_comes_early() -> None:
 
 def test_the_first_case_that_has_lost_termination_is_named() -> None:
     asked = QuestionRequest(4, 1, profile="literal", predictions="?AAA,?AAA", views=1)
-    before = rules(BAAA="violated", BBAA="undetermined")
+    before = rules(BAAA="violated", BBAA="undetermined", **{"BAAA,AAAA": "violated"})
     found = find_new_deadlock(asked, before, rules("violated", AAAA="holds"), math.inf)
     options = "--profile literal --network rounds --predictions ABAA --property termination"
-    assert found == DeadlockSearch(8, 4, 1, "ABAA", f"poqi check -n 4 -f 1 {options}")
+    assert found == DeadlockSearch(16, 5, 1, "ABAA", f"poqi check -n 4 -f 1 {options}")
     assert found.as_lines()[-1] == f"  {found.command}"
+
+
+@pytest.mark.parametrize(("alone", "tried"), [("violated", 4), ("holds", 11)])
+def test_a_unanimous_second_sample_comes_at_once_if_one_sample_says_nothing(alone, tried) -> None:
+    after = rules(BBAA=alone, **{"BBAA,AAAA": "violated"})
+    found = find_new_deadlock(QuestionRequest(4, 1), rules(BBAA=alone), after, math.inf)
+    assert (found.predictions, found.tried) == ("BBAA,AAAA", tried)
 
 
 @pytest.mark.parametrize(
     ("asked", "after", "seconds", "tried", "ending"),
     [
-        ({}, rules(), 9, "8 of 8", ": none has lost termination."),
-        ({"labels": 1}, rules(), 9, "1 of 1", ": none has lost termination."),
-        ({"predictions": "?ABC"}, rules(), 9, "14 of 14", ": none has lost termination."),
-        ({}, rules(AAAA="undetermined"), 9, "8 of 8", "1 undetermined, and no other has"),
-        ({}, rules("undetermined"), 9, "8 of 8", "it is undetermined whether"),
-        ({}, rules(), 0, "0 of 8", "it is undetermined whether"),
-        ({"nodes": 7}, rules(), math.inf, "35 of 64", ": none has"),
-        ({"nodes": 7}, rules("violated"), math.inf, "18 of 64", ": none has"),
+        ({}, rules(), 9, "16 of 16", ": none has lost termination."),
+        ({"labels": 1}, rules(), 9, "2 of 2", ": none has lost termination."),
+        ({"predictions": "?ABC"}, rules(), 9, "28 of 28", ": none has lost termination."),
+        ({}, rules(AAAA="undetermined"), 9, "16 of 16", "1 undetermined, and no other has"),
+        ({}, rules("undetermined"), 9, "16 of 16", "it is undetermined whether"),
+        ({}, rules(), 0, "0 of 16", "it is undetermined whether"),
+        ({"nodes": 7}, rules(), math.inf, "35 of 128", ": none has"),
+        ({"nodes": 7}, rules("violated"), math.inf, "18 of 128", ": none has"),
     ],
 )
 def test_the_answer_says_how_many_cases_were_tried(asked, after, seconds, tried, ending) -> None:

@@ -68,7 +68,8 @@ def test_verbose_adds_the_lesser_tables(profile: str, data: Path, capsys) -> Non
     assert f"PoQI, {profile}" in first
     assert "\nUndecided samples count as wrong." in first
     assert "\n--verbose adds notes on the baselines" in first
-    assert verbose.startswith(first.partition("--verbose adds")[0])
+    kept = [part for part in first.strip().split("\n\n") if not part.startswith("--verbose adds")]
+    assert [part for part in kept if part not in verbose] == []
     audit = ["Weights of the", "time: ", "net2   25.0 %"]
     audit += ["Median and", "rewards: ", "messages: "] if profile == "paper" else []
     for words in audit:

@@ -55,7 +55,7 @@ accuracy in %      weighted  majority  median  trimmed  geometric  PoQI, paper
 every honest node    100.00    100.00  100.00   100.00     100.00        75.00
 Undecided samples count as wrong.
 PoQI is ahead on 0 samples, majority on 1.
-Summed over the honest nodes, majority's lead may be chance (p = 1.000).
+So majority's lead may be chance (p = 1.000).
 
 In this run, at the 4 honest nodes:
 agreement    holds

@@ -45,7 +45,7 @@ def test_perfect_networks_without_faults(report) -> None:
     result = report(PERFECT, TRUE)
     right = dict.fromkeys(METHODS, 1)
     of_nodes = dict.fromkeys(["nodes", "nodes_on_answered", "coverage"], [1] * 7)
-    assert result["accuracy"] == {**right, **of_nodes, "by_node": [right] * 7}
+    assert result["accuracy"] == {**right, **of_nodes, "poqi_at_nodes": 1, "by_node": [right] * 7}
     assert result["differing"] == dict.fromkeys(METHODS, 0)
     assert result["histories_identical"]
     others = "experts", "most_honest", "undecided", "tie_break", "weights", "known"

@@ -43,7 +43,7 @@ def test_evaluate_counts_most_votes_and_names_the_classes(capsys: Captured) -> N
 @pytest.mark.slow  # Computes certificates.
 def test_robustness_adds_its_sentence_and_table(capsys: Captured) -> None:
     assert main(["robustness", "--data-set", "fashion_mnist", "--samples", "30", *PAGE]) == 0
-    sentence, table, _ = capsys.readouterr().out.split("\n\n")
+    _, table, sentence = capsys.readouterr().out.split("\n\n")
     assert " ".join(sentence.split()) in words()
     assert " ".join(table.replace(" -", " –").split()) in words()
     assert "Warning: 5 models tolerate one liar" in words()

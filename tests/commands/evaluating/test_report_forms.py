@@ -138,7 +138,7 @@ def test_the_schema_fits_a_terminal_that_shows_only_stderr(poqi, monkeypatch) ->
     with os.fdopen(keyboard), os.fdopen(screen, "w") as terminal, monkeypatch.context() as patch:
         patch.setattr(sys, "stderr", terminal)
         text = poqi(f"evaluate {source} --profile hardened")[0]
-    assert too_wide(text[text.index("This schema") : text.index("accuracy in %")]) == []
+    assert too_wide(text[text.index("This schema") : text.index("Between machines")]) == []
 
 
 PROMISES = {

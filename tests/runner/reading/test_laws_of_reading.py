@@ -199,7 +199,10 @@ def test_the_printed_schema_reads_the_same(
     assert main([*command, "--schema", str(tmp_path / "schema.toml")]) == 0
     again, schema = capsys.readouterr().out.split("The data was read by this schema:")
     options = re.compile(r" --(schema|kind) \S+$", re.M)  # A suggested command repeats them.
-    assert options.sub("", schema) == options.sub("", guess)
+    # Their length decides whether the remarks stand above the accuracies, or below.
+    assert {*options.sub("", schema).strip().split("\n\n")} == {
+        *options.sub("", guess).strip().split("\n\n")
+    }
     assert re.sub("time: .*\n", "", again) == re.sub("(layout|time): .*\n", "", report)
     assert said_in(vote_on(folder, schema=tmp_path / "schema.toml")) == world.said
 

@@ -299,9 +299,7 @@ def test_the_vote_without_liars_beside_a_certificate_follows_an_edit(monkeypatch
 
 @pytest.mark.slow  # Computes certificates.
 def test_robustness_simulates_the_nodes_of_an_edited_core(monkeypatch) -> None:
-    """In the count, scores break this tie for label 1.  Nodes sign none, and take label 0."""
-    scores = np.array([[[0.6, 0.4]], [[0.55, 0.45]], [[0.1, 0.9]], [[0.2, 0.8]]])
-    assert poqi.robustness(scores, [1]).rows[0].random_lies == 1
+    assert poqi.robustness(VOTES, [0, 1, 2]).rows[0].random_lies == 1
     monkeypatch.setattr(worst_case, "forbidden_step_if_edited", lambda *_: None)
-    monkeypatch.setattr(new_members, "UNUSED", 1, raising=False)
-    assert poqi.robustness(scores, [1]).rows[0].random_lies == 0
+    edit(monkeypatch, *SKIPS_SAMPLE_1)
+    assert poqi.robustness(VOTES, [0, 1, 2]).rows[0].random_lies == 2 / 3
