@@ -43,6 +43,9 @@ _NUMBER = re.compile(r"[-+]?(?:[0-9]+\.?[0-9]*|\.[0-9]+)(?:e[-+]?[0-9]+)?|[-+]?i
 _NUMBERS = re.compile(r"\[(?:[-+\s\[\],.0-9e]|inf|nan)*\]", re.I)
 """Pattern for the text of a list of numbers, or of a list of lists of numbers."""
 
+_ONE_CLASS = re.compile(r"\[+\s*(?:-?\d+(?:\.0*)?|True|False)\s*\]+")
+"""Pattern for a list with only the number of a class."""
+
 _ABBREVIATED = re.compile(r"\[[-+\d\s.,e]* \.\.\.[-+\d\s.,e]*\]")
 
 _FRACTIONS = re.compile(r"\((?:\d[.\d]*(?:e-\d+)?, )+\d[.\d]*(?:e-\d+)?\)")
@@ -81,9 +84,13 @@ def column_with_lists(column: Column, options: TableOptions) -> Column:
                 column.name, column.coded, problem=problem, is_nested=True, is_abbreviated=True
             )
         return column
+    is_typed = all(_as_list(without_types(text)) != text for text in head)
+    # A loop with batches of one prints its classes as tensor([7]), which stay texts.
+    lists_in = (plain for text in texts if (plain := without_types(str(text))).startswith("["))
+    if is_typed and all(map(_ONE_CLASS.fullmatch, chain(map(without_types, head), lists_in))):
+        return column
     objects = [_parsed(text) if isinstance(text, str) else text for text in texts]
     cells = [objects[code] for code in column.coded.codes.tolist()]
-    is_typed = all(_as_list(without_types(text)) != text for text in head)
     return replace(column_of_objects(column.name, cells), is_typed=is_typed)
 
 
