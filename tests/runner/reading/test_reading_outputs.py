@@ -136,6 +136,8 @@ def test_labels_that_fit_and_labels_that_do_not(folder: Path, tmp_path: Path) ->
         ([0, 1, 2, 0], "has 4 labels and the outputs have 2 samples"),
         ([-1, 0], "gives sample 0 the label -1"),
         ([0, 3], "gives sample 1 the label 3"),
+        ([2, 3], "the classes 0 to 2; subtract 1 from each label"),
+        ([1, 4], "the classes 0 to 2(?!; subtract)"),
     ):
         np.save(tmp_path / "y.npy", np.array(values))
         with pytest.raises(ValueError, match=complaint):
