@@ -4,9 +4,7 @@ PoQI asks if an objection comes with a second reading, or if the guess leaves no
 Any other objection is a suspicion: PoQI votes, and warns.
 """
 
-import re
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import replace
 from functools import reduce
 from pathlib import Path
 from typing import cast
@@ -22,8 +20,8 @@ from poqi_runner.formats.table import Rows, Table, thinned
 from poqi_runner.guessing.axes import fields_as_samples, longer_field
 from poqi_runner.guessing.layout import LayoutError, Objection, Rival
 from poqi_runner.guessing.named_truth import is_rival_task
-from poqi_runner.guessing.repeated_votes import is_copied, predict_column
-from poqi_runner.guessing.rivals import crowd_in, fields_beside_copies, has_key_pair, other_fields
+from poqi_runner.guessing.predictions import prediction_passed_over
+from poqi_runner.guessing.rivals import crowd_in, has_key_pair, other_fields
 from poqi_runner.guessing.samples import ROWS, other_keys
 from poqi_runner.guessing.shared_names import different_names
 from poqi_runner.guessing.statistics import (
@@ -36,7 +34,6 @@ from poqi_runner.guessing.unanimous import votes_passed_over
 from poqi_runner.guessing.voters import (
     all_doubled,
     doubtful_voters,
-    follows,
     has_lists,
     kappa_of,
     ranked_columns,
@@ -73,9 +70,8 @@ from poqi_runner.reading.names import (
     names_classes_or_steps,
     names_samples,
     role_by_name,
-    words_of,
+    says,
 )
-from poqi_runner.reading.paths import path_of
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import Schema
 
@@ -135,15 +131,14 @@ def _about_fields(found: Found, table: Table, request: ReadRequest) -> Iterator[
     is_noise = share <= 3 * _RARE and not kappa(samples, labels)
     is_steady = bool(steady) or share <= _RARE or is_noise
     yield ranked_columns(found, table) if request.kind != "texts" else None
+    yield prediction_passed_over(found, request)
     yield votes_beside_guess(found, table, request) or votes_passed_over(found, table, request)
     if not request.models_in:
         yield _crowd(found, table)
-    yield _one_model(found, table, request) or _likelier_field(found, models)
+    yield _one_model(found, table, request)
     # A rare class is ordinary in a field called "label", or in one like "verdict" that agrees.
     is_label = all(role_by_name(name) is ColumnRole.LABEL for name in fields)
-    is_rare = (
-        bool(fields) and not steady and (is_label or (_says(ANSWERS, fields) and not is_noise))
-    )
+    is_rare = bool(fields) and not steady and (is_label or (says(ANSWERS, fields) and not is_noise))
     may_be_status = is_steady and not (is_rare and is_label)
     rivals = [*other_fields(found, 2 * share_of_others(labels))] if may_be_status else []
     if rivals := [one for one in rivals if not is_rare or _has_choices(one.schemas[0])]:
@@ -242,10 +237,6 @@ def _crowd(found: Found, table: Table) -> Objection | None:
     return Objection(f"{doubt}; if these are workers, add {setting('model', crowd.worker)}")
 
 
-def _says(words: re.Pattern[str], paths: Iterable[str]) -> bool:
-    return words.search(words_of(" ".join(paths))) is not None
-
-
 def _unused(found: Found, table: Table) -> list[str]:
     """Return the fields that are left out, and could have votes or the names of models."""
     return [
@@ -290,42 +281,13 @@ def _one_model(found: Found, table: Table, request: ReadRequest) -> Objection | 
         columns = (table.scalars[name].coded for name in unused if name in table.scalars)
         has_place = sum(1 < len(column.values) < table.rows for column in columns) > 1
         has_place |= any(has_lists(column) for column in table.columns if column.name in unused)
-    is_said = request.kind or request.models_in or _says(SCORES, found.schemas[0].scores)
+    is_said = request.kind or request.models_in or says(SCORES, found.schemas[0].scores)
     if model.role == "scores" and model.array.size and not is_said:
         rows = looked_at(model.array.reshape(model.rows, -1))
         if are_integers(rows) and not constant_sum(rows):
             rival = Rival("if they are votes", keys=Schema(kind="votes"))
             return Objection(f"{doubt}, but its whole numbers can be votes", [rival])
     return Objection(doubt, is_fatal=True) if has_place else None
-
-
-def _likelier_field(found: Found, models: Sequence[ModelAnswers]) -> Objection | None:
-    """Doubt a field if another is called like answers, and has other ones for each model."""
-    paths = [path for schema in found.schemas for path in schema.values]
-    paths += [path for schema in found.schemas if schema.scores for path in schema.answer]
-    taken = [*paths, *(model.alias for model in models)]
-    if len(models) < 2 or _says(ANSWERS, taken) or _says(SCORES, taken):
-        return None
-    first, *others = sorted(models, key=lambda model: -model.rows)[:5]
-    names = [name for name, key in found.used.items() if not key and _says(ANSWERS, [name])]
-    # In a table with columns for each model, a single such field can be the true labels.
-    is_wide = len(names) > 1 and len(found.files.models) == 1 and not found.schemas[0].model
-    for name in names:
-        cells = first.field(name)
-        if cells is None or not 1 < len(cells.used) <= max(first.rows // 2, 2):
-            continue
-        # A field that is the same for all models of each sample describes the sample.
-        own = [replace(one, values=one.field(name) or Coded.of([])) for one in (first, *others)]
-        differs = kappa(*pooled_votes(own)) < 1 or (is_wide and first.role == "scores")
-        if differs and not follows(cells, first):
-            columns = (*names,) if is_wide else (name,)
-            rival = Rival(f"if {name} has the votes", keys=Schema(kind="votes"), usecols=columns)
-            doubt = f"the answers may be in {name}, and not in {', '.join(paths[:3])}"
-            if not (is_copied(models, path_of(name)) and predict_column(models, path_of(name))):
-                return Objection(doubt, [rival])
-            if first.role != "scores":  # The field can be the true labels, or perfect answers.
-                return Objection(doubt, [Rival("as guessed", found.schemas), rival])
-    return None
 
 
 def _is_array(found: Found, table: Table) -> bool:
@@ -338,8 +300,8 @@ def _not_scores(found: Found, models: Sequence[ModelAnswers], table: Table) -> s
     scored = [model for model in models if model.role == "scores" and model.array.ndim == 2]
     paths = [path for schema in found.schemas for path in schema.scores]
     fields = [name for name, key in found.used.items() if key == "scores"]
-    is_array = _is_array(found, table) and not _says(COSTS, fields)
-    if not scored or is_array or _says(SCORES, fields):
+    is_array = _is_array(found, table) and not says(COSTS, fields)
+    if not scored or is_array or says(SCORES, fields):
         return ""
     true = [column for name, column in table.scalars.items() if called_true([name])]
     true += found.files.truth.scalars.values() if found.files.truth else ()
@@ -362,8 +324,8 @@ def _look_like_scores(model: ModelAnswers, fields: Sequence[str], *, is_long: bo
         return True
     are_shares = rows.min() >= 0 and np.quantile(rows, 0.9) <= 1
     if rows.shape[1] == 1:  # With a row for each answer, any measure can lie between 0 and 1.
-        return bool(are_shares and not is_long and not _says(COSTS, fields))
-    if are_integers(rows) or all(_says(COSTS, [name]) for name in fields):
+        return bool(are_shares and not is_long and not says(COSTS, fields))
+    if are_integers(rows) or all(says(COSTS, [name]) for name in fields):
         return False
     if rows.min() < 0:
         return True
@@ -437,7 +399,7 @@ def _no_vote(
         if warnings_about_numbers(reading.answers):
             raise AmbiguousKindError(doubt, ("numbers",))
         return Objection(doubt, is_fatal=True)
-    is_described = _says(ANSWERS, values) or _says(SCORES, found.used)
+    is_described = says(ANSWERS, values) or says(SCORES, found.used)
     if are_many and len(np.unique(label)) == 1 and not (kind or is_described or are_votes):
         doubt = f"{subject} give one answer to all samples in {', '.join(values[:3])}"
         if reading.sources[0].kind == "logits" and not _is_array(found, table):
@@ -453,7 +415,4 @@ def _no_vote(
         if not any(judges_answers(one.schemas[0].values[0]) for one in rivals):
             rivals = rivals and [Rival("as guessed", found.schemas), *rivals]
         return Objection(f"{doubt}, but not in other fields", rivals) if rivals else None
-    if rivals := fields_beside_copies(found):
-        doubt = f"many models have the same answers in {values[0]}, which may be the true labels"
-        return Objection(doubt, rivals)
     return None

@@ -40,7 +40,14 @@ from poqi_runner.reading.answers import ModelAnswers, most, usual
 from poqi_runner.reading.fields import select
 from poqi_runner.reading.file_patterns import pattern_of, with_ignored
 from poqi_runner.reading.files import GivenFiles, no_true_column
-from poqi_runner.reading.names import mentions_labels, names_samples, true_columns, words_of
+from poqi_runner.reading.names import (
+    is_the_prediction,
+    mentions_labels,
+    names_a_prediction,
+    names_samples,
+    true_columns,
+    words_of,
+)
 from poqi_runner.reading.paths import fields_at
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import Schema
@@ -521,15 +528,18 @@ def _several_in_each(group: _Group) -> LayoutError:
     """Return the question for files that all have several answers to each sample."""
     table = group.tables[0]
     names = [one.name for one in _tried(group, table)]
+    alone = {name: Rival(f"if {name} has the votes", usecols=(name,)) for name in names}
+    plain = [name for name in names if is_the_prediction(name) and names_a_prediction(name)][:1]
     return LayoutError(
         f"{table.path} has several answers for each sample, called {', '.join(names[:5])}, and so "
         "have the other files",
         table,
         [
+            *map(alone.pop, plain),
             Rival("if they are tags", keys=Schema(kind="multilabel")),
             Rival("if the files are parts of one table", models_in="columns"),
             Rival("if each column of each file is a model", usecols=(*names,)),
-            *(Rival(f"if {name} has the votes", usecols=(name,)) for name in names[:3]),
+            *[*alone.values()][:3],
         ],
     )
 

@@ -1,6 +1,8 @@
 """Tell whether an unused column repeats a model's votes, or is a copy of another model's column."""
 
+from collections import Counter
 from collections.abc import Sequence
+from itertools import pairwise
 
 import numpy as np
 
@@ -23,6 +25,9 @@ _FEWEST_SAMPLES = 20
 _TIES = 0.005
 """Share of the rows in which rounded scores may give another class than a model's own column."""
 
+SELDOM = 0.05
+"""Share of the rows in which a column may differ from the votes, and still be no second voter."""
+
 
 def repeats_votes(cells: Coded, model: ModelAnswers) -> bool:
     """Return whether a column has the classes for which a model votes, in any spelling."""
@@ -30,6 +35,34 @@ def repeats_votes(cells: Coded, model: ModelAnswers) -> bool:
     return pairs is not None and bool(
         np.count_nonzero(pairs[0] != pairs[1]) <= _TIES * pairs.shape[1]
     )
+
+
+def follows_from(cells: Coded, model: ModelAnswers, exceptions: float = _TIES) -> bool:
+    """Return whether a column has a model's votes under some naming of the classes.
+
+    Scores that nearly tie can give either class, and a lone score the decision at any threshold.
+    """
+    texts, codes = cells.take(slice(_ROWS)).mapped(spell_cell)
+    answers = model.array[:_ROWS]
+    if len(answers) != len(codes) or answers.ndim != 1 + (model.role == "scores"):
+        return True
+    is_clear = np.array([*map(bool, texts)])[codes]
+    if model.role == "scores":
+        best = np.sort(np.nan_to_num(answers, nan=-np.inf), axis=1)[:, :-3:-1]
+        is_clear &= np.isfinite(best[:, 0])
+        if answers.shape[1] == 1:
+            scores = [best[is_clear & (codes == code)] for code in {*codes[is_clear]}]
+            ranges = sorted((own.min(), own.max()) for own in scores)
+            if all(high <= low for (_, high), (low, _) in pairwise(ranges)):
+                return True
+        else:
+            is_clear &= ~np.isclose(best[:, 0], best[:, 1], rtol=0.01)
+    votes = (argmax_of(answers) if model.role == "scores" else answers)[is_clear]
+    pairs = Counter(zip(votes.tolist(), codes[is_clear].tolist(), strict=True))
+    usual = {vote: count for (vote, _), count in reversed(pairs.most_common())}
+    is_constant = len({code for _, code in pairs}) == 1
+    agreeing = max(usual.values()) if is_constant else sum(usual.values())
+    return agreeing >= (1 - exceptions) * pairs.total()
 
 
 def predict_column(models: Sequence[ModelAnswers], path: str, *, is_strict: bool = False) -> bool:

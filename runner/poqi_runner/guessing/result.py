@@ -20,9 +20,9 @@ from poqi_runner.guessing.named_truth import (
     propose_for_task,
 )
 from poqi_runner.guessing.plain import plain_schemas
+from poqi_runner.guessing.predictions import prediction_passed_over, rivals_by_predictions
 from poqi_runner.guessing.questions import as_question, asked
-from poqi_runner.guessing.repeated_votes import are_mostly_copies
-from poqi_runner.guessing.rivals import crowd_in, fields_beside_copies, is_turned, other_fields
+from poqi_runner.guessing.rivals import crowd_in, is_turned, other_fields
 from poqi_runner.guessing.shared_names import different_names
 from poqi_runner.guessing.voters import ranked_models
 from poqi_runner.guessing.votes_in_ids import check_records_for_votes, votes_without_guess
@@ -32,7 +32,7 @@ from poqi_runner.reading.answers import ModelAnswers
 from poqi_runner.reading.containers import value_column
 from poqi_runner.reading.fields import select
 from poqi_runner.reading.files import GivenFiles
-from poqi_runner.reading.names import ColumnRole, role_by_name
+from poqi_runner.reading.names import is_model
 from poqi_runner.reading.request import ReadRequest
 from poqi_runner.reading.schema import Schema
 
@@ -65,7 +65,7 @@ def guessed(files: GivenFiles, request: ReadRequest, unread: int = 0) -> LoadedA
     except DataError as error:
         question = as_question(error, files, request.kind)
         if found is None and not isinstance(question, RequestError | TooLargeError):
-            question = _with_votes_in_ids(question, files, request)
+            question = _with_further_votes(question, files, request)
         if not isinstance(question, LayoutError):
             raise question from None
         if question.table.rows == 1 and len(question.table.columns) > _LONGEST_LINE:
@@ -87,13 +87,16 @@ def guessed(files: GivenFiles, request: ReadRequest, unread: int = 0) -> LoadedA
     return _with_guess(reading) if found.is_guess else reading
 
 
-def _with_votes_in_ids(error: DataError, files: GivenFiles, request: ReadRequest) -> DataError:
-    """Turn a refusal into a question if a column that is called like ids can have the votes."""
-    if (objection := votes_without_guess(files, request)) is None:
+def _with_further_votes(error: DataError, files: GivenFiles, request: ReadRequest) -> DataError:
+    """Turn a refusal into a question if a prediction, or a column called like ids, can vote."""
+    objection = votes_without_guess(files, request)
+    if not objection and (isinstance(error, LayoutError) or not _offers([], files, request, set())):
         return error
+    table = next(table for table in files.tables if table.columns)
+    if objection is None:
+        return LayoutError(str(error), table)
     if isinstance(error, LayoutError) and error.rivals:
         return LayoutError(str(error), error.table, [*objection.rivals, *error.rivals])
-    table = next(table for table in files.tables if table.columns)
     return LayoutError(f"{error}; {objection.reason}", table, objection.rivals)
 
 
@@ -104,10 +107,16 @@ def _with_guess(reading: LoadedAnswers) -> LoadedAnswers:
 def _offers(
     rivals: Sequence[Rival], files: GivenFiles, request: ReadRequest, keys: set[str]
 ) -> dict[str, tuple[Schema, ...]]:
-    """Complete each reading to schemas, and return those that work; none lets the ``keys`` vote."""
+    """Complete each reading to schemas, and return those that work; none lets the ``keys`` vote.
+
+    If all of them are in doubt, the columns that are called predictions are offered before them.
+    """
     offers: dict[str, tuple[Schema, ...]] = {}
-    doubted = set()
-    for rival in rivals[:_MOST_OFFERS]:
+    doubted: dict[tuple[Schema, ...], tuple[bool, bool]] = {}
+    spare = [one for one in rivals_by_predictions(files, request) if one not in rivals]
+    for rival in [*rivals[:_MOST_OFFERS], *spare]:
+        if rival in spare and (False, False) in doubted.values():
+            break
         own = request._replace(
             settings=rival.keys.over(request.settings),
             models_in=rival.models_in or request.models_in,
@@ -133,18 +142,15 @@ def _offers(
             size = f"{counted(len(reading.sources), 'model')}, {counted(reading.samples, 'sample')}"
             if reading.schemas and reading.schemas not in offers.values():
                 offers[f"{rival.caption}: {size}"] = reading.schemas
-                if _may_be_true_labels(found):
-                    doubted.add(reading.schemas)
-    return dict(sorted(offers.items(), key=lambda offer: offer[1] in doubted))
+                passes_over = prediction_passed_over(found, request) is not None
+                doubted[reading.schemas] = _is_absurd(reading), passes_over
+    return dict(sorted(offers.items(), key=lambda offer: doubted[offer[1]]))
 
 
-def _may_be_true_labels(found: Found) -> bool:
-    """Return whether the votes of a reading are rather the models' copies of the true labels."""
-    if not found.schemas:
-        return False
-    if any(role_by_name(path) is ColumnRole.TRUTH for path in found.schemas[0].answer):
-        return are_mostly_copies(found.models)
-    return bool(fields_beside_copies(found))
+def _is_absurd(reading: LoadedAnswers) -> bool:
+    """Return whether a reading has far more models than samples, or takes models for samples."""
+    keys = (path for part in reading.schemas for path in part.sample)
+    return len(reading.sources) > max(10 * reading.samples, 20) or any(map(is_model, keys))
 
 
 def _inferred(

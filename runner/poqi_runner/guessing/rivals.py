@@ -14,7 +14,6 @@ import numpy as np
 from poqi_runner.formats.coded import Coded, Indices, are_distinct, texts_of
 from poqi_runner.formats.table import Column, Table
 from poqi_runner.guessing.layout import Rival, paths_of
-from poqi_runner.guessing.repeated_votes import are_mostly_copies, is_copied, predict_column
 from poqi_runner.guessing.statistics import (
     cast_votes,
     kind_of_cells,
@@ -29,10 +28,7 @@ from poqi_runner.reading.field_list import values_by_path
 from poqi_runner.reading.fields import select
 from poqi_runner.reading.files import GivenFiles
 from poqi_runner.reading.names import (
-    called_true,
     is_model,
-    is_prediction,
-    is_the_prediction,
     marks_right_answers,
     names_samples,
     role_by_name,
@@ -71,28 +67,6 @@ def other_fields(found: Found, least: float = 0, *, takes_texts: bool = False) -
             are_votes = agreed > 0 and not is_raw_form(texts, _first_texts(found.models[0]))
         if are_votes and agreed < 1:
             yield Rival(f"if {schema.values[0]} has the votes", (schema,))
-
-
-def fields_beside_copies(found: Found) -> list[Rival]:
-    """Return the readings by fields that predict the votes, if these can be the true labels.
-
-    The models' copies of the true labels are mostly equal, even if some are outdated.
-    """
-    models, (schema, *_) = found.models, found.schemas
-    is_one_field = schema.role == "answer" and (schema.model or len(found.files.models) > 1)
-    unused = [name for name, key in found.used.items() if not key]
-    if not (is_one_field and unused and are_mostly_copies(models)):
-        return []
-    # Perfect models are equal too, so only the names tell their answers from copies.
-    if is_prediction(schema.values[0]):
-        return []
-    paths = paths_of(*filter(is_the_prediction, {*unused} - {*called_true(unused)}))
-    return [
-        rival
-        for rival in other_fields(found)
-        if (path := rival.schemas[0].values[0]) in paths
-        if predict_column(models, path) and not is_copied(models, path)
-    ]
 
 
 def _first_texts(model: ModelAnswers) -> list[str]:

@@ -112,10 +112,8 @@ def _outranks(name: str, field: str, found: Found, request: ReadRequest) -> bool
             return False
         is_task = found.files.truth is not None and field in found.files.truth.scalars
         is_better = is_task or _are_unanimous(models)
-    elif _is_true(field):
-        is_better = _are_unanimous(models) and predict_column(models, path)
     else:
-        is_better = is_prediction(name) and is_the_prediction(name)
+        is_better = _is_true(field) and _are_unanimous(models) and predict_column(models, path)
     return is_better and kappa(*pooled_votes(list_voters(models, path))) > 0
 
 

@@ -16,9 +16,9 @@ from poqi_runner.formats.table import Column, Table, thinned
 from poqi_runner.guessing.bystanders import compare_with_voters
 from poqi_runner.guessing.layout import Objection, Rival, paths_of
 from poqi_runner.guessing.ranks import Ranks, find_ranks, find_ranks_by_cells
+from poqi_runner.guessing.repeated_votes import SELDOM, follows_from
 from poqi_runner.guessing.statistics import (
     agreement_of_models,
-    argmax_of,
     cast_votes,
     kind_of_cells,
     one_hot,
@@ -363,17 +363,8 @@ def _possible_voters(
     return {
         name: cells
         for name, cells in columns.items()
-        if len(cells.values) > 1 and not any(follows(cells, model) for model in scored)
+        if len(cells.values) > 1 and not any(follows_from(cells, model, SELDOM) for model in scored)
     }
-
-
-def follows(cells: Coded, model: ModelAnswers) -> bool:
-    """Return whether a field nearly always has the same cell beside the same answer of a model."""
-    head = model.array[:_COMPARED_ROWS]
-    answers = head if model.role == "answer" else argmax_of(head.reshape(len(head), -1))
-    pairs = Counter(zip(answers.ravel().tolist(), cells.codes.tolist(), strict=False))
-    usual = {answer: count for (answer, _), count in reversed(pairs.most_common())}
-    return sum(usual.values()) >= 0.95 * pairs.total()
 
 
 def has_lists(column: Column) -> bool:

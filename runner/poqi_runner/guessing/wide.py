@@ -10,14 +10,12 @@ import numpy as np
 
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError
-from poqi_runner.formats.cells import as_numbers, as_text
+from poqi_runner.formats.cells import as_numbers
 from poqi_runner.formats.header import is_unnamed
-from poqi_runner.formats.table import ROWS_LOOKED_AT, Column, Rows, Table, some_rows, thinned
+from poqi_runner.formats.table import ROWS_LOOKED_AT, Column, Rows, Table, some_rows
 from poqi_runner.guessing.groups import ALL_USED, Grouping
 from poqi_runner.guessing.layout import (
     ROWS_SUM_UP,
-    LayoutError,
-    Rival,
     SharedColumns,
     TableLayout,
     facts_about,
@@ -40,7 +38,6 @@ from poqi_runner.kinds.classes.scores import sum_to
 from poqi_runner.reading.names import (
     KINDS_OF_NUMBERS,
     LEAST_IS_BEST,
-    ColumnRole,
     is_name,
     names_samples,
     role_by_name,
@@ -48,7 +45,7 @@ from poqi_runner.reading.names import (
 )
 from poqi_runner.reading.paths import captured, names_beside, path_of
 from poqi_runner.reading.schema import Schema
-from poqi_runner.reading.spelling import classes_of_labels, series_of, without_common_parts, words
+from poqi_runner.reading.spelling import series_of, without_common_parts, words
 
 _BEST_FIRST = "the best comes first"
 
@@ -63,7 +60,6 @@ def layouts_with_row_for_each_sample(
 
     Raises:
         DataError: the column names say that lower is better, as for distances.
-        LayoutError: a column with a model's answers contradicts the scores.
     """
     groups, facts, columns = grouping.groups, grouping.facts, table.scalars
     called = set.intersection(*(set(words_of(name).split()) for name in groups[0]))
@@ -90,11 +86,6 @@ def layouts_with_row_for_each_sample(
         elif is_ranked(rows, classes) or are_ranks(rows):
             return
         else:
-            if not shared.options.usecols:
-                own = {
-                    name: one for name, one in others.items() if name not in shared.equal_columns
-                }
-                _check_own_answers(table, rows, names, own)
             facts |= facts_about(rows, classes, others, shared)
         common = [word for word in words(names[0]) if all(word in words(one) for one in names)]
         called_so = " ".join(common) if classes and common else str(number)
@@ -134,39 +125,6 @@ def _as_one(
         return tuple(schemas)
     ignore = [name for name, parts in found.items() if parts and name not in models]
     return (Schema(scores=(pattern,), ignore=paths_of(*ignore)),)
-
-
-def _check_own_answers(
-    table: Table, rows: Rows, names: Sequence[str], others: Mapping[str, AnyArray]
-) -> None:
-    """Check that a model's column of answers matches the argmax of its scores.
-
-    Raises:
-        LayoutError: the two differ in more than 0.5 % of the rows.  For example, a model with a low
-            threshold can answer yes at a probability of 30 %.
-    """
-    counted = [[*map(str, range(first, first + len(names)))] for first in (0, 1)]
-    for name, cells in others.items():
-        labels = as_text(thinned(cells)) if role_by_name(name) is ColumnRole.PREDICTION else []
-        chosen = [
-            rows[np.arange(len(rows)), [indices[label] for label in labels]]
-            for indices in (classes_of_labels({*labels}, one) for one in (names, *counted))
-            if indices and len(labels) == len(rows)
-        ]
-        worse = [scores < rows.max(axis=1) - 0.01 * abs(rows).max() for scores in chosen]
-        other = min(worse, key=np.mean, default=np.zeros(1))
-        if other.mean() > 0.005:
-            row = int(other.argmax())
-            raise LayoutError(
-                f"the column {name} contradicts the scores in {other.mean():.0%} of the rows, for "
-                f"example with {labels[row]} where {names[rows[row].argmax()]} has the highest "
-                "score",
-                table,
-                [
-                    Rival("if the scores count", usecols=(*names,)),
-                    Rival(f"if {name} counts", keys=Schema(kind="votes"), usecols=(name,)),
-                ],
-            )
 
 
 def _labels_beside(other_columns: Mapping[str, AnyArray], count: int) -> list[str]:

@@ -7,7 +7,7 @@ Indonesian.  So columns of fractions always count as outputs, regardless of thei
 """
 
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from enum import StrEnum
 from functools import lru_cache
 from string import ascii_lowercase
@@ -139,6 +139,22 @@ _OPINIONS = re.compile(r"\b(judge?\w*|verdict|grade|rating|score|eval\w*|valid|a
 _VARIANTS = re.compile(r"\b(no|without|before|tta|ema|swa|baseline|second|old|alt)\b")
 """Pattern for words which say that a field has other answers than the usual ones."""
 
+_PREDICTED = re.compile(
+    r"\b(\w*preds?|pred(ict(ed|ion)?)?(label|class)?s?|y ?hat|top ?1|argmax|guess)\d*\b"
+)
+"""Pattern for words which say that a field is a model's prediction, or is about one."""
+
+_ABOUT_ANSWERS = re.compile(
+    rf"{MEASURES.pattern}|{SCORES.pattern}|\b(conf|score|count|num|n|len(gth)?|tokens|date|at|by|on"
+    r"|timestamp|status|error|wrong|rank|threshold|source|version|size|run)\b"
+)
+"""Pattern for words which say that a field only describes the answers."""
+
+_WHAT_IS_PREDICTED = re.compile(
+    r"(?<!per)(?<!num)(?<!\bn) pred(iction)?$|^predicted (?!(at|by|on)$)"
+)
+"""Pattern for names whose other words say what is predicted, as in ``status_prediction``."""
+
 _STEPS = "batch|step|iter(ation)?|epoch|fold|split|(data)?loader|rank|shard"
 """Pattern for what the loop of a script counts."""
 
@@ -167,6 +183,11 @@ _CACHED_NAMES = 1 << 14
 def words_of(name: str) -> str:
     """Normalize a name to lower-case words: ``image id`` for ``ImageId`` and for ``image_id``."""
     return " ".join(re.findall(r"[^\W_]+", re.sub(r"(?<=[a-z])(?=[A-Z])", " ", name))).casefold()
+
+
+def says(words: re.Pattern[str], names: Iterable[str]) -> bool:
+    """Return whether one of some names has words that match, such as :data:`SCORES`."""
+    return words.search(words_of(" ".join(names))) is not None
 
 
 @lru_cache(maxsize=_CACHED_NAMES)
@@ -207,6 +228,28 @@ def is_step(name: str) -> bool:
 def is_prediction(name: str) -> bool:
     """Return whether a name says that a model has made the column; ``answer`` can be true too."""
     return role_by_name(name) is ColumnRole.PREDICTION and words_of(name) != "answer"
+
+
+def describes_answers(name: str) -> bool:
+    """Return whether a name is like ``prediction_time``, and not like ``predicted_status``."""
+    is_about = says(_ABOUT_ANSWERS, [name]) and not says(_WHAT_IS_PREDICTED, [name])
+    return is_about or marks_right_answers(name)
+
+
+def names_a_prediction(name: str) -> bool:
+    """Return whether a name is like ``bert_pred``, and not like ``prediction_time``."""
+    return says(_PREDICTED, [name]) and not describes_answers(name)
+
+
+def names_answers(name: str) -> bool:
+    """Return whether a name is like ``Answer.pet`` or ``label``, and not like ``answer_time``."""
+    return says(ANSWERS, [name]) and not describes_answers(name)
+
+
+def names_own_answers(name: str) -> bool:
+    """Return whether a name is like ``pred`` or ``verdict``; ``label`` can also be true labels."""
+    is_answer = names_answers(name) and not called_true([name])
+    return (is_answer or names_a_prediction(name) or judges_answers(name)) and not is_variant(name)
 
 
 def is_variant(name: str) -> bool:

@@ -173,7 +173,7 @@ def test_excellent_workers_keep_their_votes_beside_outdated_true_labels():
 @pytest.mark.slow
 def test_copies_of_the_true_labels_that_are_called_label_get_a_question():
     crowd = make_crowd(lambda n: {"guess": VOTES[n], "label": (TRUE + (n == 0) * (ROWS < 4)) % 3})
-    schema = offered_for(crowd, "may be the true labels")[0]
+    schema = offered_for(crowd, "the answers may be in guess")[0]
     assert list_votes(vote_on(crowd, schema=schema)) == VOTES
 
 

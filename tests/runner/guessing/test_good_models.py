@@ -125,7 +125,7 @@ def test_many_classes_on_few_samples_are_offered_before_their_confidence():
     tables = make_tables(
         lambda n: {"label": spoil(ROWS, n == ROWS % 10, 150), "conf": 0.5 + (ROWS + n) / 500}
     )
-    assert offered_for(tables, "how sure")[0]["answer"] == "label"
+    assert offered_for(tables, "may be in label")[0]["answer"] == "label"
 
 
 @pytest.mark.slow

@@ -319,7 +319,7 @@ def classes_on_the_second_axis(folder: Path) -> None:
         (the_majority_beside_the_models, "(?s)several ways.*: 6 models.*: 5 models"),
         (votes_by_question_and_judge, "(?s)several ways.*# if it has a row for each model"),
         (thousands_of_trees, "use decimal=',' if"),
-        (a_threshold_of_its_own, "the column predict contradicts the scores"),
+        (a_threshold_of_its_own, "the answers may be in predict, which the guess"),
         (models_below_each_other_without_names, "tables of 3 models: its row index restarts at 0"),
         (classes_on_the_second_axis, "sum to 1 along axis 1"),
         (votes_above_a_total, "has 11 in its last row"),

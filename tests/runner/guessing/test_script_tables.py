@@ -33,6 +33,10 @@ def test_tables_that_a_release_reads_rightly_keep_their_figures_and_get_no_warni
         ((819, 891, 1220), "the rows of batches are no crowd"),
         ((1259, 1294), "a second batch is no copy of the first"),
         ((256, 1013), "a perfect model is no computed majority"),
+        ((5097, 5133), "dozens of models on three samples are not the first offer"),
+        ((5125, 5395), "a second prediction does not replace one on which the models agree"),
+        ((5487,), "a probability and a confidence are no classes, whichever is greater"),
+        ((5002, 5110), "a prediction is offered alone before it is taken for a tag"),
     ],
     ids=lambda given: "" if isinstance(given, tuple) else given,
 )

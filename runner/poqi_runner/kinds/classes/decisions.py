@@ -23,8 +23,8 @@ from poqi_runner.reading.names import (
     SCORES,
     ColumnRole,
     called_true,
+    describes_answers,
     has_word_for_truth,
-    marks_right_answers,
     role_by_name,
     words_of,
 )
@@ -100,7 +100,7 @@ def _schema_for(field: str, search: TruthSearch, truth: TrueLabels | None) -> Sc
 
 
 def _is_called_a_decision(name: str) -> bool:
-    if has_word_for_truth(name) or marks_right_answers(name):
+    if has_word_for_truth(name) or describes_answers(name):
         return False
     role, words = role_by_name(name), words_of(name)
     if role is ColumnRole.TRUTH:
