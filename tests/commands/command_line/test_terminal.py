@@ -13,7 +13,7 @@ from poqi.main import main
 from poqi_checker.progress import Progress, SearchProgress, in_a_line
 from poqi_common import progress
 from poqi_common.progress import StepProgress, TaskProgress
-from poqi_common.terminal import fitted
+from poqi_common.terminal import end_with, fitted
 
 
 @pytest.mark.parametrize(
@@ -193,3 +193,13 @@ def test_the_time_left_is_that_of_the_latest_steps(monkeypatch: pytest.MonkeyPat
     assert steps._line(121).endswith("60 of 100 runs, 624 s left")
     steps(99)
     assert steps._line(121).endswith("99 of 100 runs, 121 s")
+
+
+@pytest.mark.parametrize(
+    ("line", "rows"), [("", 1), ("x" * 80, 1), ("x" * 81, 2), (f"\x1b[32m{'x' * 80}\x1b[0m", 1)]
+)
+def test_remarks_follow_an_answer_only_if_a_row_is_left_for_the_prompt(line, rows, monkeypatch):
+    monkeypatch.setenv("COLUMNS", "80")
+    answer, filling = f"heading\n{line}\nverdict", "\n".join(["remark"] * (20 - rows))
+    assert end_with(answer, filling) == f"{answer}\n\n{filling}"
+    assert end_with(answer, f"{filling}\nmore") == f"{filling}\nmore\n\n{answer}"
