@@ -75,6 +75,13 @@ def test_the_file_still_tells_every_step_and_decision():
     assert "Messages carry no sample number" not in text
 
 
+def test_no_step_is_called_needless_or_given_a_message_that_it_may_not_have_sent():
+    known = poqi_traces.story(poqi_traces.read(EXAMPLES / FLAW))
+    assert any(step.sent for step in known)
+    assert not all(step.needed for step in known)
+    assert {(step.needed, step.sent) for step in poqi_traces.story(as_edited(FLAW))} == {(True, ())}
+
+
 def test_only_the_very_same_edit_explains_a_trace(monkeypatch):
     monkeypatch.setattr(Thresholds, "rejects", lambda self, votes: votes * 2 >= self.nodes)
     own = poqi_traces.record(poqi_traces.read(EXAMPLES / FLAW).run, "agreement")
