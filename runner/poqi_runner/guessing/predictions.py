@@ -26,6 +26,7 @@ from poqi_runner.reading.names import (
     ANSWERS,
     MEASURES,
     SCORES,
+    ColumnRole,
     describes_answers,
     is_model,
     is_the_prediction,
@@ -33,6 +34,7 @@ from poqi_runner.reading.names import (
     names_a_prediction,
     names_answers,
     names_own_answers,
+    role_by_name,
     says,
     words_of,
 )
@@ -55,6 +57,8 @@ def prediction_passed_over(found: Found, request: ReadRequest) -> Objection | No
         return None
     also = _list_likelier_fields(found)
     if len(found.files.models) == 1 and not any(part.model for part in parts):
+        # Beside the votes of models, columns such as label and label_name are the true labels.
+        also = also if parts[0].role == "scores" else []
         names = _unused_side_by_side(found, also)
     else:
         names = [name for part in parts for name in _unused_in_part(part, found, also)]
@@ -91,6 +95,8 @@ def _list_likelier_fields(found: Found) -> list[str]:
     if says(ANSWERS, chosen) or says(SCORES, chosen):
         names = [name for name in unused if not are_scores and is_the_prediction(name)]
         return names if names and are_mostly_copies(models) else []
+    if len(models) < 2:  # Only other models' copies tell true labels from a model's own answers.
+        unused = [name for name in unused if role_by_name(name) is ColumnRole.PREDICTION]
     paths = {name: path_of(name) for name in unused if names_answers(name)}
     return [
         name

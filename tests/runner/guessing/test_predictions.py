@@ -49,7 +49,7 @@ def test_predictions_are_offered_beside_thresholds_in_a_table_of_any_length(tmp_
 
 
 @pytest.mark.slow
-@pytest.mark.filterwarnings("ignore:bert. agrees with the others only by chance")
+@pytest.mark.filterwarnings("ignore:bert. (agrees with the others|right no more often)")
 def test_the_offer_for_a_failed_model_has_the_true_labels(tmp_path):
     drawn = draw(1, **FAILED, name="pred", measures=(), samples=200)
     folder, (true, votes) = tmp_path / "runs", draw_votes(drawn)
@@ -155,6 +155,22 @@ def test_a_prediction_votes_if_rounded_scores_tie():
 
 
 @pytest.mark.slow
+@pytest.mark.filterwarnings("ignore:.*has only one model")
+@pytest.mark.parametrize("names", [WORDS, np.arange(3)], ids=["words", "numbers"])
+def test_the_true_labels_beside_the_scores_of_one_model_bring_no_question(names, tmp_path):
+    scores = dict(zip(WORDS, 0.1 + 0.7 * np.eye(3)[VOTES[0]].T, strict=True))
+    pd.DataFrame({**scores, "label": names[TRUE]}).to_csv(tmp_path / "net.csv", index=False)
+    assert poqi.evaluate(tmp_path, profile="hardened").accuracy["poqi"] == 0.9
+
+
+@pytest.mark.parametrize("names", [WORDS, np.arange(3)], ids=["words", "numbers"])
+def test_true_labels_in_two_columns_beside_the_models_bring_no_question(names, tmp_path):
+    votes = dict(zip(MODELS, names[VOTES], strict=True))
+    table = pd.DataFrame({"id": IDS, "label": names[TRUE], "label_name": WORDS[TRUE], **votes})
+    table.to_csv(tmp_path / "all.csv", index=False)
+    assert poqi.evaluate(tmp_path, profile="hardened").accuracy["nodes"] == [0.9] * 4
+
+
 def test_the_prediction_of_an_ensemble_brings_no_question():
     chances = {f"{name}_prob": draw_chance(model) for model, name in enumerate(MODELS)}
     table = pd.DataFrame({"id": IDS, **chances, "pred": (TRUE == 1).astype(int)})
