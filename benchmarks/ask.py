@@ -89,7 +89,7 @@ def write_pictures(folder: Path, count: int) -> None:
 
 def main() -> None:
     """Print the table."""
-    from poqi_runner.models.inputs.sources import read_input_set
+    from poqi_ensembles.models.inputs.sources import read_input_set
 
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("folder", nargs="?", type=Path)

@@ -28,10 +28,10 @@ from time import process_time
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_runner.load import read
-from poqi_runner.reading.bundled import read_outputs, shipped_outputs
-from poqi_runner.reading.request import ReadRequest
-from poqi_runner.reading.schema import schemas_of
+from poqi_ensembles.load import read
+from poqi_ensembles.reading.request import ReadRequest
+from poqi_ensembles.reading.schema import schemas_of
+from poqi_runner.paper.outputs import read_outputs, shipped_outputs
 from poqi_runner.simulation.attacks import ATTACKS
 from poqi_runner.simulation.network import NETWORKS
 

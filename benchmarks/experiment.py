@@ -20,9 +20,9 @@ from numpy.typing import NDArray
 import poqi
 from poqi.certifying.certification import AttackScenario
 from poqi.certifying.rule_certificates import certify_rule
-from poqi_runner.experiments.methods import apply_rule
-from poqi_runner.kinds.outputs import LabelledScores
-from poqi_runner.reading.bundled import read_outputs, shipped_outputs
+from poqi_ensembles.experiments.methods import apply_rule
+from poqi_ensembles.kinds.outputs import LabelledScores
+from poqi_runner.paper.outputs import read_outputs, shipped_outputs
 
 Scores = NDArray[np.float64]
 Labels = NDArray[np.int64]

@@ -30,7 +30,7 @@ from numpy.typing import NDArray
 from sklearn import datasets, discriminant_analysis, linear_model, naive_bayes, neighbors, tree
 
 import poqi
-from poqi_runner.reading.bundled import read_outputs, shipped_outputs
+from poqi_runner.paper.outputs import read_outputs, shipped_outputs
 
 SIZES = (1000, 300)
 """Sample counts to measure; each gets its own group of columns."""

@@ -134,7 +134,8 @@ def main() -> None:
         measure(path)
         if arguments.beside:
             sys.stdout.flush()
-            packages = [arguments.beside / part for part in ("", "runner", "checker", "traces")]
+            parts = "", "runner", "ensembles", "checker", "traces"
+            packages = [arguments.beside / part for part in parts]
             environment = os.environ | {"PYTHONPATH": os.pathsep.join(map(str, packages))}
             command = [sys.executable, __file__, "--no-header", str(path)]
             subprocess.run(command, env=environment, check=True)

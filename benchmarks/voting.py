@@ -22,7 +22,7 @@ from crowds import FAR_BELOW, SCHEMA, attacked, majority_accuracy, read_sets
 from numpy.typing import NDArray
 
 import poqi
-from poqi_runner.reading.bundled import SHIPPED, read_outputs, shipped_outputs
+from poqi_runner.paper.outputs import SHIPPED, read_outputs, shipped_outputs
 
 SHARES = (0.1, 0.2, 0.3)
 """The parts of all votes that liars cast."""

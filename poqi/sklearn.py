@@ -19,8 +19,8 @@ from sklearn.utils.validation import check_is_fitted
 
 from poqi_common.core_edits import describe_edits
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_runner.agreement.result import Agreement
-from poqi_runner.agreement.vote import vote_on
+from poqi_ensembles.agreement.result import Agreement
+from poqi_ensembles.agreement.vote import vote_on
 from poqi_runner.arrays import AnyArray
 from poqi_runner.votes import NodeAnswers
 from poqi_runner.voting.rules import Rules

@@ -73,6 +73,15 @@ _MODELS = {
 }
 """Folder of ``poqi_runner.models`` -> the modules that moved into it."""
 
+_ENSEMBLES = (
+    "agree agreement experiments formats guessing kinds load models paper.earlier_runs "
+    "paper.experiments paper.tables protocol_names reading report"
+)
+"""Folders and modules of ``poqi_runner`` that have the same names in ``poqi_ensembles``."""
+
+_FINDINGS = "answer_array blocs capture findings liars picture premises strays suspects table"
+"""Modules of ``poqi_runner.voting`` that moved into ``poqi_ensembles.findings``."""
+
 _USES = {
     ("checking", "comparing"): "baseline comparison four_properties new_deadlock "
     "termination_worker",
@@ -128,42 +137,51 @@ MOVED_MODULES: Mapping[str, tuple[str, ...]] = {
     "poqi_core.run": ("poqi_core.runs.run",),
     "poqi_core.state": ("poqi_core.node.state", "poqi_core.node.counted_messages"),
     **{f"poqi_runner.agreement.{name}": ("poqi",) for name in _PUBLIC},
-    "poqi_runner.answers.boxes": ("poqi_runner.kinds.boxes.detections",),
-    "poqi_runner.answers.masks": ("poqi_runner.kinds.masks.pixels",),
-    "poqi_runner.answers.model": ("poqi_runner.reading.answers",),
+    "poqi_runner.answers.boxes": ("poqi_ensembles.kinds.boxes.detections",),
+    "poqi_runner.answers.masks": ("poqi_ensembles.kinds.masks.pixels",),
+    "poqi_runner.answers.model": ("poqi_ensembles.reading.answers",),
     "poqi_runner.answers.options": ("poqi",),
     "poqi_runner.answers.votes": ("poqi_runner.votes",),
+    "poqi_runner.formats.numpy": ("poqi_runner.numpy_files", "poqi_ensembles.formats.numpy"),
     "poqi_runner.kinds.options": ("poqi",),
     "poqi_runner.kinds.votes": ("poqi_runner.votes",),
-    "poqi_runner.layouts.layout": ("poqi_runner.guessing.layout",),
-    "poqi_runner.loading.bundled": ("poqi_runner.reading.bundled",),
-    "poqi_runner.loading.outputs": ("poqi_runner.kinds.outputs",),
+    "poqi_runner.layouts.layout": ("poqi_ensembles.guessing.layout",),
+    "poqi_runner.loading.bundled": ("poqi_runner.paper.outputs",),
+    "poqi_runner.loading.outputs": ("poqi_ensembles.kinds.outputs",),
     **{
-        f"poqi_runner.models.{name}": (f"poqi_runner.models.{folder}.{name}",)
+        f"poqi_runner.models.{name}": (f"poqi_ensembles.models.{folder}.{name}",)
         for folder, modules in _MODELS.items()
         for name in modules.split()
     },
-    "poqi_runner.models.cache": ("poqi_runner.models.cache.outputs",),
-    "poqi_runner.models.data_sets": ("poqi_runner.models.data_sets.content",),
+    "poqi_runner.models.cache": ("poqi_ensembles.models.cache.outputs",),
+    "poqi_runner.models.data_sets": ("poqi_ensembles.models.data_sets.content",),
     "poqi_runner.models.inputs": (
-        "poqi_runner.models.inputs.input_set",
-        "poqi_runner.models.inputs.sources",
-        "poqi_runner.models.inputs.roles",
-        "poqi_runner.models.inputs.hashes",
-        "poqi_runner.models.inputs.tables",
+        "poqi_ensembles.models.inputs.input_set",
+        "poqi_ensembles.models.inputs.sources",
+        "poqi_ensembles.models.inputs.roles",
+        "poqi_ensembles.models.inputs.hashes",
+        "poqi_ensembles.models.inputs.tables",
     ),
+    "poqi_runner.reading.bundled": ("poqi_runner.paper.outputs", "poqi_ensembles.paper.schema"),
     "poqi_runner.run_over_data_set": ("poqi_runner.simulation.run",),
     **{f"poqi_runner.voting.{name}": ("poqi",) for name in (*_PUBLIC, "result")},
-    "poqi_runner.voting.vote": ("poqi_runner.agreement.vote",),
-    "runner.outputs_file": ("poqi_runner.reading.bundled",),
+    "poqi_runner.voting.vote": ("poqi_ensembles.agreement.vote",),
+    "runner.outputs_file": ("poqi_runner.paper.outputs",),
 }
 """Old module -> the modules that have its classes and functions today."""
 
 MOVED_PACKAGES: Mapping[str, str] = {
     "poqi_checker.actors": "poqi_custom",
     "poqi_checker.examples": "poqi_custom.examples",
+    **{f"poqi_runner.{name}": f"poqi_ensembles.{name}" for name in _ENSEMBLES.split()},
+    **{
+        f"poqi_runner.voting.{name}": f"poqi_ensembles.findings.{name}"
+        for name in _FINDINGS.split()
+    },
 }
-"""Old package -> its name today; its modules have kept their names."""
+"""Old package or module -> its name today; the modules of a package have kept their names."""
+
+_MOVED_PREFIXES = tuple(f"{old}." for old in MOVED_PACKAGES)
 
 RENAMED: Mapping[str, str] = {
     "checker.simple_system.SimpleSystem": "System",
@@ -245,6 +263,20 @@ class _OldModules(Loader):
             forward_old_names(old.__name__)
 
 
+class _LeftFolders(_OldModules):
+    """Import hook that comes before Python's own, for the names in :data:`MOVED_PACKAGES`.
+
+    Git leaves a former folder in place if it holds compiled files, and Python would import it as an
+    empty package.
+    """
+
+    def find_spec(
+        self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
+    ) -> ModuleSpec | None:
+        """Return a module spec if ``name`` is in a package that has moved; otherwise None."""
+        return super().find_spec(name) if f"{name}.".startswith(_MOVED_PREFIXES) else None
+
+
 def forward_old_names(module: str) -> None:
     """Let an imported module find the names that it once had, such as one that is now a package."""
     vars(sys.modules[module])["__getattr__"] = partial(_attribute, module)
@@ -256,6 +288,7 @@ def forwards_old_names(value: object) -> bool:
 
 
 def find_old_modules() -> None:
-    """Install the import hook that keeps old module names importable."""
+    """Install the import hooks that keep old module names importable."""
     if not any(isinstance(finder, _OldModules) for finder in sys.meta_path):
+        sys.meta_path.insert(0, _LeftFolders())
         sys.meta_path.append(_OldModules())

@@ -37,7 +37,7 @@ IsRunBy: TypeAlias = Callable[[str, str], bool]
 
 _PASSED = "shipping"
 """The folder in the cache that has an empty file for each stage that has passed."""
-_IMPORT_ROOTS = ".", "checker", "traces", "runner", "extensions"
+_IMPORT_ROOTS = ".", "checker", "traces", "runner", "ensembles", "extensions"
 _COPIED = "docs", "poqi", "poqi_common", "poqi_core", "tests", *_IMPORT_ROOTS[1:]
 _WRITE_DIGESTS = """\
 import json, pathlib, sys

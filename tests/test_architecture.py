@@ -25,6 +25,7 @@ PACKAGES = (
     "poqi_checker",
     "poqi_cluster",
     "poqi_custom",
+    "poqi_ensembles",
     "poqi_runner",
     "poqi_traces",
     "poqi",
@@ -33,6 +34,7 @@ FOLDERS = {
     "poqi_checker": "checker",
     "poqi_cluster": "extensions",
     "poqi_custom": "extensions",
+    "poqi_ensembles": "ensembles",
     "poqi_runner": "runner",
     "poqi_traces": "traces",
 }
@@ -45,8 +47,9 @@ MAY_IMPORT = {
     "poqi_traces": BELOW,
     "poqi_checker": {*BELOW, "poqi_checker"},
     "poqi_runner": {*BELOW, "poqi_runner"},
-    # A node runs its model, and reads the model's answers, with the runner's code.
-    "poqi_cluster": {*BELOW, "poqi_runner", "poqi_cluster"},
+    "poqi_ensembles": {*BELOW, "poqi_runner", "poqi_ensembles"},
+    # A node runs its model, and reads the model's answers, with the code of the ensembles.
+    "poqi_cluster": {*BELOW, "poqi_runner", "poqi_ensembles", "poqi_cluster"},
     "poqi_custom": {*BELOW, "poqi_checker", "poqi_custom"},
     "poqi": set(PACKAGES),
 }
@@ -59,9 +62,10 @@ ORDER = {
     "abstraction compositional conformance proofs evidence planner analyses",
     "poqi_custom": "processes network steps properties runs search fuzzing proof effort "
     "saving regression protocol membership examples",
-    "poqi_runner": "errors arrays provenance formats reading votes simulation voting report "
+    "poqi_runner": "errors arrays provenance numpy_files votes simulation voting paper",
+    "poqi_ensembles": "errors protocol_names formats reading findings report "
     "agreement kinds guessing models load agree experiments paper",
-    "poqi_runner.models": "tabular names model estimators images data_sets inputs options cache "
+    "poqi_ensembles.models": "tabular names model estimators images data_sets inputs options cache "
     "servers networks functions load answers asking result trial ask",
     "poqi_cluster": "monitoring network storage membership models client history node server admin",
     "poqi": "arguments checking replaying comparing evaluating certifying experimenting explorer "
@@ -256,7 +260,7 @@ def test_poqi_starts_without_importing_numpy_or_other_packages() -> None:
 @pytest.mark.slow  # Starts other programs.
 def test_files_named_traces_or_runner_in_the_current_folder_do_no_harm(tmp_path: Path) -> None:
     """A ``traces.py`` in the current folder must not shadow a part of PoQI."""
-    for name in ("checker", "extensions", "traces", "runner"):
+    for name in ("checker", "ensembles", "extensions", "traces", "runner"):
         (tmp_path / f"{name}.py").write_text("raise ImportError\n", encoding="utf-8")
     trace = ROOT / "tests" / "traces" / "golden" / "forged_final.itf.json"
     for arguments in (["trace", "replay", str(trace)], ["evaluate", "--samples", "2"]):
@@ -275,9 +279,10 @@ def test_only_the_command_line_knows_argparse() -> None:
 
 
 @pytest.mark.slow
-def test_one_file_of_the_runner_knows_whether_a_command_called_it() -> None:
+def test_one_file_of_runner_and_ensembles_knows_whether_a_command_called_it() -> None:
     """The others word their messages through helpers such as ``setting``."""
-    readers = [one for one in imports_of("poqi_runner") if one.module.endswith(".IN_COMMAND")]
+    found = [*imports_of("poqi_runner"), *imports_of("poqi_ensembles")]
+    readers = [one for one in found if one.module.endswith(".IN_COMMAND")]
     assert [one.path.name for one in readers] == ["errors.py"]
 
 
@@ -347,16 +352,18 @@ def test_a_folder_imports_only_the_folders_before_it(package: str) -> None:
 
 
 def test_reading_by_a_schema_reaches_nothing_of_the_guess() -> None:
-    reached = networkx.descendants(import_graph(), "poqi_runner.kinds.assembly")
-    assert "poqi_runner.reading.fields" in reached
-    assert [module for module in reached if module.startswith("poqi_runner.guessing")] == []
+    reached = networkx.descendants(import_graph(), "poqi_ensembles.kinds.assembly")
+    assert "poqi_ensembles.reading.fields" in reached
+    assert [module for module in reached if module.startswith("poqi_ensembles.guessing")] == []
 
 
 def test_each_kind_of_answers_is_a_folder_with_the_same_functions() -> None:
-    kinds = sorted(path.parent.name for path in folder("poqi_runner").glob("kinds/*/__init__.py"))
+    kinds = sorted(
+        path.parent.name for path in folder("poqi_ensembles").glob("kinds/*/__init__.py")
+    )
     assert kinds == ["boxes", "classes", "masks", "numbers", "tags", "texts"]
     for kind in kinds:
-        module = import_module(f"poqi_runner.kinds.{kind}.kind")
+        module = import_module(f"poqi_ensembles.kinds.{kind}.kind")
         assert {"read", "vote", "compare", "write"} <= {*vars(module)}
 
 

@@ -17,8 +17,8 @@ import numpy as np
 import pytest
 
 from poqi.main import main
-from poqi_runner.reading.bundled import read_outputs, shipped_outputs
-from tests.experiments.test_unchanged_rules import commit
+from poqi_runner.paper.outputs import read_outputs, shipped_outputs
+from tests.ensembles.experiments.test_unchanged_rules import commit
 from tests.screens import assert_answer_is_on_screen
 from tests.soaking import scaled
 from tests.spec.helpers import tlc

@@ -21,7 +21,7 @@ from poqi_core.messages.message_types import Prepare, PrePrepare, ViewChange, vi
 from poqi_core.node.state import finished
 from poqi_core.node.step_outputs import Send
 from poqi_core.readings import EXPERIMENTS, PAPER
-from poqi_runner.reading.bundled import shipped_outputs
+from poqi_runner.paper.outputs import shipped_outputs
 from poqi_traces.shrinking.renaming import labels_in
 from tests.checker.helpers.timely_lies import mistimed_lies
 from tests.soaking import scaled

@@ -353,6 +353,7 @@ def test_the_pages_that_the_code_names_exist() -> None:
         "extensions",
         "traces",
         "runner",
+        "ensembles",
         "tests",
         "benchmarks",
     )

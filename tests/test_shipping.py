@@ -193,7 +193,9 @@ def test_a_second_call_keeps_what_has_passed_for_the_same_files(clone: Path, tmp
 @pytest.mark.slow  # Starts Python.
 def test_nothing_is_kept_after_a_change_of_the_code_or_the_tests(clone: Path, stages_run) -> None:
     list_only(clone, "pass")
-    for calls, file in enumerate([RULES, "runner/poqi_runner/agree.py", "tests/soaking.py"], 1):
+    for calls, file in enumerate(
+        [RULES, "ensembles/poqi_ensembles/agree.py", "tests/soaking.py"], 1
+    ):
         with (clone / file).open("a") as module:
             module.write("ADDED = 1\n")
         assert main(clone / DIGESTS, is_run_by) == 0

@@ -12,7 +12,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_cluster.inputs import Inputs
-from poqi_runner.kinds.classes.scores import softmax
+from poqi_runner.votes import softmax
 
 _SIDE = 8
 _CLASSES = 10

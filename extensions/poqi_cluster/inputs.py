@@ -16,7 +16,7 @@ from msgspec import msgpack
 from numpy.typing import NDArray
 
 from poqi_cluster.network.wire import HASH_BYTES, BatchPart, InputsFrame, WireError, hashed, packed
-from poqi_runner.models.model import Inputs as Inputs
+from poqi_ensembles.models.model import Inputs as Inputs
 
 MOST_INPUTS = 4096
 """Maximum number of inputs in a request, and in a batch of requests that nodes decide together."""

@@ -3,6 +3,6 @@
 Ollama, vLLM, llama.cpp and many others support this API.
 """
 
-from poqi_runner.models.servers.chat import LanguageModelError, choose
+from poqi_ensembles.models.servers.chat import LanguageModelError, choose
 
 __all__ = ["LanguageModelError", "choose"]

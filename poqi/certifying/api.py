@@ -21,13 +21,13 @@ from poqi.evaluating.report import list_bundled_classes, vote_without_liars
 from poqi.evaluating.requests import CertifyRequest, RobustnessRequest, WitnessRequest
 from poqi.evaluating.source import AnswerOptions, build_source, list_names
 from poqi_common.words import counted, joined, percent_at_least
-from poqi_runner.agreement.export import Results, save
-from poqi_runner.kinds.classes.numbering import GivenClasses
-from poqi_runner.load import Networks
-from poqi_runner.reading.schema import GivenSchema
-from poqi_runner.report.page import Report, ShortAnswer, section
-from poqi_runner.report.vote import vote_report
-from poqi_runner.voting.findings import VoteFindings
+from poqi_ensembles.agreement.export import Results, save
+from poqi_ensembles.findings.findings import VoteFindings
+from poqi_ensembles.kinds.classes.numbering import GivenClasses
+from poqi_ensembles.load import Networks
+from poqi_ensembles.reading.schema import GivenSchema
+from poqi_ensembles.report.page import Report, ShortAnswer, section
+from poqi_ensembles.report.vote import vote_report
 
 
 @dataclass(frozen=True, eq=False, repr=False)

@@ -13,9 +13,9 @@ from poqi.certifying.certification import (
     AttackScenario,
 )
 from poqi_core.version import format_fields
-from poqi_runner.guessing import guess
-from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.voting.premises import LIES_ARE_PROBABILITIES
+from poqi_ensembles.findings.premises import LIES_ARE_PROBABILITIES
+from poqi_ensembles.guessing import guess
+from poqi_ensembles.kinds.outputs import LoadedAnswers
 
 
 def format_json(

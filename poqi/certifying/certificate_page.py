@@ -22,13 +22,13 @@ from poqi.certifying.certification import (
 from poqi.certifying.harm import number_of
 from poqi.certifying.remarks import remarks
 from poqi_common.words import counted
-from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.protocol_names import name_profile
-from poqi_runner.report.charts import figure_table
-from poqi_runner.report.markup import tag
-from poqi_runner.report.page import Report, ShortAnswer, section
-from poqi_runner.report.vote import vote_report
-from poqi_runner.voting.findings import VoteFindings
+from poqi_ensembles.findings.findings import VoteFindings
+from poqi_ensembles.kinds.outputs import LoadedAnswers
+from poqi_ensembles.protocol_names import name_profile
+from poqi_ensembles.report.charts import figure_table
+from poqi_ensembles.report.markup import tag
+from poqi_ensembles.report.page import Report, ShortAnswer, section
+from poqi_ensembles.report.vote import vote_report
 
 
 def build_report(certificates: Certificates, reading: LoadedAnswers, vote: VoteFindings) -> Report:

@@ -16,7 +16,7 @@ from poqi.certifying.remarks import remarks
 from poqi.checking.scope_table import scope_table
 from poqi_common.terminal import columns, join_paragraphs
 from poqi_common.words import counted, percent_at_least, percent_at_most
-from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_ensembles.kinds.outputs import LoadedAnswers
 
 LEGEND = {
     "certified": "the sample can end only with its true label, whichever F models lie",

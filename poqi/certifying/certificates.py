@@ -30,10 +30,10 @@ from poqi_common.progress import StepProgress, TaskProgress
 from poqi_common.resources import cores
 from poqi_core import Config
 from poqi_core.readings import profile_named
-from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.models.cache.order import are_positional
-from poqi_runner.protocol_names import name_profile
-from poqi_runner.reading.models import faulty_numbers
+from poqi_ensembles.kinds.outputs import LoadedAnswers
+from poqi_ensembles.models.cache.order import are_positional
+from poqi_ensembles.protocol_names import name_profile
+from poqi_ensembles.reading.models import faulty_numbers
 
 Shares: TypeAlias = dict[str, float | None]
 """Column of the printed table, such as "certified" -> the share of samples to which it applies."""

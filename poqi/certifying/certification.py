@@ -37,14 +37,14 @@ from poqi_core import Config
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.protocols.rules import most_faults
 from poqi_core.readings import Readings, profile_named
+from poqi_ensembles.findings.premises import describe_late_votes
+from poqi_ensembles.kinds.outputs import LabelledScores
+from poqi_ensembles.protocol_names import name_profile
+from poqi_ensembles.report.page import ShortAnswer
 from poqi_runner.errors import setting
-from poqi_runner.kinds.outputs import LabelledScores
-from poqi_runner.protocol_names import name_profile
-from poqi_runner.report.page import ShortAnswer
 from poqi_runner.voting.accuracy import accuracy_of_models
 from poqi_runner.voting.decisions import Gate, decide
 from poqi_runner.voting.edited_vote import decide_by_nodes
-from poqi_runner.voting.premises import describe_late_votes
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import Integers
 

@@ -6,7 +6,7 @@ from poqi.certifying.robustness import MOST_LIARS, Robustness, robustness
 from poqi.evaluating.inputs import load_labelled_answers
 from poqi.evaluating.requests import RobustnessRequest
 from poqi_common.words import counted, inflected
-from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_ensembles.kinds.outputs import LoadedAnswers
 
 
 def measure_robustness(request: RobustnessRequest) -> tuple[LoadedAnswers, Robustness, list[str]]:

@@ -6,8 +6,8 @@ from poqi.certifying.certificates import Certificates, Certified
 from poqi.certifying.certification import AVERAGE, AttackScenario
 from poqi.certifying.whole_run import WholeRun
 from poqi_common.words import counted, inflected, joined, percent
-from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.voting.premises import LIES_ARE_PROBABILITIES, describe_late_votes
+from poqi_ensembles.findings.premises import LIES_ARE_PROBABILITIES, describe_late_votes
+from poqi_ensembles.kinds.outputs import LoadedAnswers
 
 
 def remarks(certificates: Certificates, reading: LoadedAnswers) -> Iterator[str]:

@@ -28,20 +28,20 @@ from poqi_common.resources import cores
 from poqi_common.terminal import fitted, join_paragraphs
 from poqi_common.words import counted, percent, percent_at_least
 from poqi_core.readings import HARDENED, Readings
-from poqi_runner.agreement.export import Results, save
+from poqi_ensembles.agreement.export import Results, save
+from poqi_ensembles.findings.findings import VoteFindings
+from poqi_ensembles.findings.premises import describe_late_votes
+from poqi_ensembles.kinds.outputs import LabelledScores
+from poqi_ensembles.protocol_names import name_profile
+from poqi_ensembles.report.charts import figure_table
+from poqi_ensembles.report.markup import tag
+from poqi_ensembles.report.page import Report, ShortAnswer, section
+from poqi_ensembles.report.vote import vote_report
 from poqi_runner.errors import DataError
-from poqi_runner.kinds.outputs import LabelledScores
-from poqi_runner.protocol_names import name_profile
-from poqi_runner.report.charts import figure_table
-from poqi_runner.report.markup import tag
-from poqi_runner.report.page import Report, ShortAnswer, section
-from poqi_runner.report.vote import vote_report
 from poqi_runner.simulation.attacks import ATTACKS, NOBODY
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import Simulation
 from poqi_runner.voting.decisions import Gate, decide
-from poqi_runner.voting.findings import VoteFindings
-from poqi_runner.voting.premises import describe_late_votes
 from poqi_runner.voting.rules import Rules
 
 MOST_LIARS = 2

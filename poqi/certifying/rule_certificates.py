@@ -20,12 +20,12 @@ from poqi_checker.instance import QuestionError
 from poqi_common.terminal import printable
 from poqi_core import Config
 from poqi_core.readings import profile_named
-from poqi_runner.experiments.design import name_item
-from poqi_runner.experiments.enumeration import Enumeration, count_late_votes
-from poqi_runner.experiments.inside import PROFILES_WITH_EVIDENCE
-from poqi_runner.experiments.methods import apply_rule
-from poqi_runner.experiments.missing_votes import describe_outvoting
-from poqi_runner.experiments.premises import NoCertificateError
+from poqi_ensembles.experiments.design import name_item
+from poqi_ensembles.experiments.enumeration import Enumeration, count_late_votes
+from poqi_ensembles.experiments.inside import PROFILES_WITH_EVIDENCE
+from poqi_ensembles.experiments.methods import apply_rule
+from poqi_ensembles.experiments.missing_votes import describe_outvoting
+from poqi_ensembles.experiments.premises import NoCertificateError
 from poqi_runner.voting.tally import Integers
 
 

@@ -9,7 +9,7 @@ from poqi.certifying.certificates import Certificates, Certified
 from poqi.certifying.certification import MOST_SEARCHED_NODES
 from poqi.certifying.witness import PROFILES_WITH_WITNESSES, Witnesses
 from poqi_checker.poqi_protocol.analyses.attacks import DAMAGES
-from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_ensembles.kinds.outputs import LoadedAnswers
 
 _SAMPLES_TO_TRY = 20
 """How many samples of a column are attacked, to find one to suggest."""

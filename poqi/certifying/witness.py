@@ -40,8 +40,8 @@ from poqi_core.messages.prediction import ABSTAINS, Label, Prediction, Softmax
 from poqi_core.properties import property_named
 from poqi_core.readings import profile_named
 from poqi_core.runs.run import Names
+from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_runner.errors import DataError
-from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_traces.counterfactuals.needed_faults import cause_of
 from poqi_traces.itf.legacy_steps import recorded_steps
 

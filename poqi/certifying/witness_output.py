@@ -11,7 +11,7 @@ from poqi_common.errors import Exit
 from poqi_common.output import STANDARD_STREAM, print_answer, write_result
 from poqi_common.terminal import fitted
 from poqi_core.version import format_fields
-from poqi_runner.protocol_names import name_profile
+from poqi_ensembles.protocol_names import name_profile
 
 
 def print_witnesses(witnesses: list[SampleWitness], file: Path | None, *, is_json: bool) -> Exit:

@@ -52,18 +52,25 @@ def advice_for(package: str | None) -> str | None:
     return None
 
 
-_INSTALL_AGAIN = (
-    "this needs the folder extensions/, which this installation does not know yet; "
-    "install again, in your clone of PoQI: pip install -e ."
-)
+_LATER_FOLDERS = {
+    "poqi_cluster": "extensions",
+    "poqi_custom": "extensions",
+    "poqi_ensembles": "ensembles",
+}
+"""Package that an older editable installation may lack -> its folder in the clone."""
 
 
-def _is_not_installed(module: str | None) -> bool:
-    """Return whether ``module`` is of an extension that an older editable installation lacks."""
+def _advise_on_installation(module: str | None) -> str | None:
+    """Say how to get ``module`` if an older editable installation lacks it; otherwise None."""
     package = (module or "").partition(".")[0]
     # A former folder that only holds __pycache__ is imported as a package without a file.
     has_file = getattr(sys.modules.get(package), "__file__", None) is not None
-    return package in ("poqi_cluster", "poqi_custom") and not has_file
+    if has_file or package not in _LATER_FOLDERS:
+        return None
+    return (
+        f"this needs the folder {_LATER_FOLDERS[package]}/, which this installation does not know "
+        "yet; install again, in your clone of PoQI: pip install -e ."
+    )
 
 
 INTERRUPTED = "interrupted; nothing was written"
@@ -104,8 +111,8 @@ def failure(error: BaseException, arguments: Sequence[str]) -> tuple[str, Exit]:
         raise error
     if isinstance(error, ModuleNotFoundError) and (advice := advice_for(error.name)):
         return advice, Exit.MISUSE
-    if isinstance(error, ImportError) and _is_not_installed(error.name):
-        return _INSTALL_AGAIN, Exit.MISUSE
+    if isinstance(error, ImportError) and (advice := _advise_on_installation(error.name)):
+        return advice, Exit.MISUSE
     return _failed(error, arguments), Exit.FAILED
 
 

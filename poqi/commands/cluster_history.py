@@ -54,7 +54,7 @@ from poqi_common.progress import StepProgress, TaskProgress
 from poqi_common.terminal import print_message, print_warnings, printable
 from poqi_common.words import counted, joined
 from poqi_core.version import format_fields
-from poqi_runner.models.load import kind_of_digest
+from poqi_ensembles.models.load import kind_of_digest
 
 _LAST = 20
 """Default number of lines without a search."""

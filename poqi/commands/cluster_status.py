@@ -22,7 +22,7 @@ from poqi_common.progress import TaskProgress
 from poqi_common.terminal import print_message
 from poqi_common.words import counted
 from poqi_core.version import format_fields
-from poqi_runner.models.load import kind_of_digest
+from poqi_ensembles.models.load import kind_of_digest
 
 
 def configure(parser: argparse.ArgumentParser) -> None:

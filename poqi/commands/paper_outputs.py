@@ -21,7 +21,7 @@ from poqi_common.words import percent
 from poqi_core.version import format_fields
 from poqi_runner.errors import DataError
 from poqi_runner.paper.datasets import data_set, load_samples
-from poqi_runner.reading.bundled import write_outputs
+from poqi_runner.paper.outputs import write_outputs
 
 
 def configure(parser: argparse.ArgumentParser) -> None:

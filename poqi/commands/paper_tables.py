@@ -38,12 +38,12 @@ from poqi_common.terminal import measure_width, print_warnings
 from poqi_common.words import without_passwords
 from poqi_core import ConfigError
 from poqi_core.readings import Readings
+from poqi_ensembles.experiments.schedule import run_all
+from poqi_ensembles.paper.earlier_runs import EarlierRuns, runs_without_digest, variants_of
+from poqi_ensembles.paper.experiments import SEEDS, VARIANTS, design_of
+from poqi_ensembles.paper.tables import DataSetResult, tables_page
 from poqi_runner.errors import DataError
-from poqi_runner.experiments.schedule import run_all
-from poqi_runner.paper.earlier_runs import EarlierRuns, runs_without_digest, variants_of
-from poqi_runner.paper.experiments import SEEDS, VARIANTS, design_of
 from poqi_runner.paper.published import DATA_SETS
-from poqi_runner.paper.tables import DataSetResult, tables_page
 
 
 def configure(parser: argparse.ArgumentParser) -> None:

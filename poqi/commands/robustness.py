@@ -33,8 +33,8 @@ from poqi_common.errors import CommandError, Exit
 from poqi_common.terminal import join_paragraphs, print_warnings
 from poqi_core import Config, ConfigError
 from poqi_core.version import format_fields
+from poqi_ensembles.guessing import guess
 from poqi_runner.errors import DataError
-from poqi_runner.guessing import guess
 
 
 def configure(parser: argparse.ArgumentParser) -> None:

@@ -19,7 +19,7 @@ from poqi_core.version import __version__
 CORE = Path(poqi_core.__path__[0]).resolve()
 """Folder with the rules of the protocol."""
 
-_PACKAGES = ("", "checker", "traces", "runner", "extensions", "cluster")
+_PACKAGES = ("", "checker", "traces", "runner", "ensembles", "extensions", "cluster")
 """Folders of the repository that contain Python packages; releases up to 0.17 had the last."""
 
 _PATH = re.compile(r" \([^()]*\.py(, line \d+)?\)")

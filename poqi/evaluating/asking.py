@@ -13,19 +13,19 @@ from poqi_common.errors import CommandError, Exit, install_hint
 from poqi_common.progress import TaskProgress
 from poqi_common.terminal import print_message, print_warnings, printable
 from poqi_common.words import counted, inflected, listed
+from poqi_ensembles.models.cache.order import record_order
+from poqi_ensembles.models.names import CACHE
+from poqi_ensembles.reading.models import choose_nodes
+from poqi_ensembles.reading.request import ReadRequest
 from poqi_runner.errors import DataError
-from poqi_runner.models.cache.order import record_order
-from poqi_runner.models.names import CACHE
 from poqi_runner.paper.datasets import data_set
-from poqi_runner.reading.models import choose_nodes
-from poqi_runner.reading.request import ReadRequest
 
 if TYPE_CHECKING:
-    from poqi_runner.models.ask import Announcement
-    from poqi_runner.models.asking.answering import Job, ModelProgress
-    from poqi_runner.models.inputs.input_set import InputSet
-    from poqi_runner.models.inputs.needs import ColumnNeeds
-    from poqi_runner.models.result import AskedModels
+    from poqi_ensembles.models.ask import Announcement
+    from poqi_ensembles.models.asking.answering import Job, ModelProgress
+    from poqi_ensembles.models.inputs.input_set import InputSet
+    from poqi_ensembles.models.inputs.needs import ColumnNeeds
+    from poqi_ensembles.models.result import AskedModels
 
 _LONGEST_PROMPT = 2000
 """Number of characters of a prompt that are printed."""
@@ -54,9 +54,9 @@ def ask_models(
     if source.inputs is None and not source.models.names:
         return source
     # Lazy imports, so that commands without models start faster.
-    from poqi_runner.models.ask import Announcement, ask_in_turn
-    from poqi_runner.models.inputs.roles import InputColumns
-    from poqi_runner.models.inputs.sources import read_input_set
+    from poqi_ensembles.models.ask import Announcement, ask_in_turn
+    from poqi_ensembles.models.inputs.roles import InputColumns
+    from poqi_ensembles.models.inputs.sources import read_input_set
 
     if source.data_set is not None:
         source = replace(source, classes=source.classes or data_set(source.data_set).class_names)
@@ -145,9 +145,9 @@ def _build_job(
         CommandError, DataError: the file of ``--labels`` is missing, or cannot be read.
     """
     from poqi.evaluating.paper_inputs import spell_preparation
-    from poqi_runner.models.asking.answering import Job
-    from poqi_runner.models.inputs.tables import labels_in
-    from poqi_runner.models.model import RunOptions
+    from poqi_ensembles.models.asking.answering import Job
+    from poqi_ensembles.models.inputs.tables import labels_in
+    from poqi_ensembles.models.model import RunOptions
 
     truth_file = source.truth if isinstance(source.truth, Path) else None
     if truth_file is not None and not truth_file.exists():
@@ -181,8 +181,8 @@ def _read_inputs(
         CommandError, DataError: they cannot be read.
     """
     from poqi.evaluating.paper_inputs import load_test_set
-    from poqi_runner.models.inputs.roles import InputColumns
-    from poqi_runner.models.inputs.sources import read_input_set
+    from poqi_ensembles.models.inputs.roles import InputColumns
+    from poqi_ensembles.models.inputs.sources import read_input_set
 
     if source.samples is not None and source.samples < 1:
         raise CommandError(f"--samples must be at least 1, not {source.samples}")
@@ -212,7 +212,7 @@ def _read_as_trial(
     Raises:
         CommandError: the command needs true labels, and these answers cannot be matched to them.
     """
-    from poqi_runner.models.trial import classes_of_full_run, without_truth
+    from poqi_ensembles.models.trial import classes_of_full_run, without_truth
 
     classes = classes_of_full_run(asked, job)
     if classes is not None:
@@ -229,7 +229,7 @@ def _read_as_trial(
 
 
 def _tell(news: "Announcement | ModelProgress", command: str) -> None:
-    from poqi_runner.models.ask import Announcement
+    from poqi_ensembles.models.ask import Announcement
 
     if isinstance(news, Announcement):
         if news.namesakes:
@@ -265,8 +265,8 @@ def _sum_up(asked: "AskedModels", cache: Path) -> None:
 
 def _say_folders(asked: "AskedModels") -> None:
     """Say which subfolder each class number means, if the models have only numbers."""
-    from poqi_runner.models.answers.folders import classes_of_folders
-    from poqi_runner.models.cache.outputs import note_in
+    from poqi_ensembles.models.answers.folders import classes_of_folders
+    from poqi_ensembles.models.cache.outputs import note_in
 
     files = asked.arrays.values()
     if classes := classes_of_folders(files, map(note_in, files), asked.inputs.later):

@@ -6,12 +6,12 @@ from poqi.evaluating.evaluator import Evaluator
 from poqi_common.arguments import spell_argument, spell_either
 from poqi_common.words import joined
 from poqi_core.protocols.rules import most_faults
-from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.report.page import Report
-from poqi_runner.report.vote import vote_report
+from poqi_ensembles.findings.findings import VoteFindings
+from poqi_ensembles.findings.premises import describe_late_votes
+from poqi_ensembles.kinds.outputs import LoadedAnswers
+from poqi_ensembles.report.page import Report
+from poqi_ensembles.report.vote import vote_report
 from poqi_runner.votes import MOST_DENSE_VOTES, fits_as_scores
-from poqi_runner.voting.findings import VoteFindings
-from poqi_runner.voting.premises import describe_late_votes
 
 
 def suggest_robustness(evaluator: Evaluator, vote: VoteFindings, command: str) -> Iterator[str]:

@@ -8,8 +8,8 @@ from functools import partial
 from itertools import pairwise
 
 from poqi_common.progress import StepProgress
+from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_runner.arrays import check_size, row_slices, zeros
-from poqi_runner.kinds.outputs import LoadedAnswers
 from poqi_runner.voting.tally import Integers
 from poqi_runner.voting.weights import Floats
 

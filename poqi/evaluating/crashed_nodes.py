@@ -8,8 +8,8 @@ from poqi.evaluating.voters import Voters
 from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_runner.kinds.checks import agreeing_by_chance
-from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_ensembles.kinds.checks import agreeing_by_chance
+from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_runner.voting.crowd import is_crowd_beside
 from poqi_runner.voting.rules import Rules
 

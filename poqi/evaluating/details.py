@@ -5,10 +5,10 @@ from collections.abc import Callable, Mapping
 from poqi.evaluating.fields import messages_by_kind, rewards_by_node
 from poqi_common.fitted_tables import fitted_table
 from poqi_common.terminal import fitted
+from poqi_ensembles.findings.findings import VoteFindings
+from poqi_ensembles.findings.table import name_with_role, table_of_differences
 from poqi_runner.voting.baselines import WEIGHTS
-from poqi_runner.voting.findings import VoteFindings
 from poqi_runner.voting.rules import Rules
-from poqi_runner.voting.table import name_with_role, table_of_differences
 
 _MOST_REWARDS = 100
 

@@ -23,13 +23,13 @@ from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
 from poqi_common.progress import StepProgress, TaskProgress
 from poqi_core import ConfigError
-from poqi_runner.agreement.result import Agreement
+from poqi_ensembles.agreement.result import Agreement
+from poqi_ensembles.kinds.classes import kind as classes
+from poqi_ensembles.kinds.classes.evaluation import KeepsSamples, needs_no_messages
+from poqi_ensembles.kinds.comparison import TruthComparison
+from poqi_ensembles.kinds.outputs import LoadedAnswers
+from poqi_ensembles.kinds.registry import ANSWER_KINDS
 from poqi_runner.errors import DataError
-from poqi_runner.kinds.classes import kind as classes
-from poqi_runner.kinds.classes.evaluation import KeepsSamples, needs_no_messages
-from poqi_runner.kinds.comparison import TruthComparison
-from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.kinds.registry import ANSWER_KINDS
 from poqi_runner.voting.rules import Rules
 
 

@@ -11,17 +11,17 @@ from poqi_core import Config
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.protocols.rules import EARNED
 from poqi_core.version import format_fields
-from poqi_runner.guessing import guess
-from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.report.verdicts import name_of_sample
+from poqi_ensembles.findings.capture import DecidingBloc, advice
+from poqi_ensembles.findings.findings import VoteFindings, has_truth, voter_records
+from poqi_ensembles.findings.table import overruled_majorities
+from poqi_ensembles.guessing import guess
+from poqi_ensembles.kinds.outputs import LoadedAnswers
+from poqi_ensembles.report.verdicts import name_of_sample
 from poqi_runner.simulation.verdicts import RunVerdicts, judge_run
 from poqi_runner.voting.baselines import WEIGHTS
-from poqi_runner.voting.capture import DecidingBloc, advice
 from poqi_runner.voting.decisions import count_decisions
-from poqi_runner.voting.findings import VoteFindings, has_truth, voter_records
 from poqi_runner.voting.known import KnownSamples
 from poqi_runner.voting.rules import Rules
-from poqi_runner.voting.table import overruled_majorities
 from poqi_runner.voting.tally import find_unanswered, matches_of
 
 _MOST_LISTED = 100

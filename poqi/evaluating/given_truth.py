@@ -1,6 +1,6 @@
 """The argument ``truth`` of ``evaluate``, ``certify`` and the other functions that measure models.
 
-This module only takes the argument apart.  The runner matches the labels to samples and classes.
+This module only takes the argument apart.  The reader matches the labels to samples and classes.
 """
 
 from collections.abc import Hashable, Iterable, Mapping
@@ -8,10 +8,10 @@ from os import PathLike
 from pathlib import Path
 from typing import NamedTuple, TypeAlias
 
+from poqi_ensembles.kinds.truth import are_one_hot
+from poqi_ensembles.reading.containers import as_cells
+from poqi_ensembles.reading.truth_keys import TruthKeys
 from poqi_runner.errors import DataError
-from poqi_runner.kinds.truth import are_one_hot
-from poqi_runner.reading.containers import as_cells
-from poqi_runner.reading.truth_keys import TruthKeys
 
 Truth: TypeAlias = Iterable[Hashable] | str | PathLike[str] | None
 """True labels: one for each sample, also in a dict or a Series; or their column, or their file."""

@@ -8,11 +8,11 @@ from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
 from poqi_common.progress import StepProgress, TaskProgress
 from poqi_common.terminal import fitted, join_paragraphs, printable
+from poqi_ensembles.guessing.guess import understood
+from poqi_ensembles.kinds.outputs import LoadedAnswers
+from poqi_ensembles.load import read
 from poqi_runner.errors import DataError
-from poqi_runner.guessing.guess import understood
-from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.load import read
-from poqi_runner.reading.bundled import SHIPPED, shipped_outputs
+from poqi_runner.paper.outputs import SHIPPED, shipped_outputs
 
 
 def load_answers(
@@ -25,7 +25,7 @@ def load_answers(
 ) -> LoadedAnswers:
     """Read the answers of the models, and the true ones if there are any.
 
-    The keyword arguments are those of :class:`~poqi_runner.reading.request.ReadRequest`.
+    The keyword arguments are those of :class:`~poqi_ensembles.reading.request.ReadRequest`.
 
     Raises:
         DataError: a file is missing or damaged, or does not fit the others.

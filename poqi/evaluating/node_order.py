@@ -2,9 +2,9 @@
 
 from poqi.evaluating.requests import EvaluateRequest
 from poqi.evaluating.source import AnswerSource
-from poqi_runner.kinds.classes.evaluation import needs_no_messages
-from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.models.cache.order import are_positional, warn_of_order
+from poqi_ensembles.kinds.classes.evaluation import needs_no_messages
+from poqi_ensembles.kinds.outputs import LoadedAnswers
+from poqi_ensembles.models.cache.order import are_positional, warn_of_order
 from poqi_runner.voting.rules import Rules
 
 

@@ -9,11 +9,11 @@ from poqi.evaluating.node_order import warnings_about_order
 from poqi.evaluating.source import AnswerSource
 from poqi_common.errors import CommandError
 from poqi_core.protocols.rules import most_faults
-from poqi_runner.experiments.methods import Ensemble
-from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.paper.experiments import EvaluatedFile, describe_file, source_of
+from poqi_ensembles.experiments.methods import Ensemble
+from poqi_ensembles.kinds.outputs import LoadedAnswers
+from poqi_ensembles.paper.experiments import EvaluatedFile, describe_file, source_of
+from poqi_runner.paper.outputs import SHIPPED, shipped_outputs
 from poqi_runner.paper.published import CLASSES, DATA_SETS
-from poqi_runner.reading.bundled import SHIPPED, shipped_outputs
 
 
 class TableSource(NamedTuple):

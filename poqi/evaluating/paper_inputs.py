@@ -5,8 +5,8 @@ from pathlib import Path
 import numpy as np
 
 from poqi_common.fileio import cache_folder
-from poqi_runner.models.inputs.input_set import InputSet
-from poqi_runner.models.inputs.sources import read_input_set
+from poqi_ensembles.models.inputs.input_set import InputSet
+from poqi_ensembles.models.inputs.sources import read_input_set
 from poqi_runner.paper.datasets import DataSet, data_folder, load_samples
 
 

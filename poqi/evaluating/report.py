@@ -7,12 +7,12 @@ from pathlib import Path
 from poqi.evaluating.source import AnswerSource
 from poqi_common.progress import TaskProgress
 from poqi_core.protocols.rules import most_faults
-from poqi_runner.agreement.export import PAGES, Results, check_save_labels, save_labels
-from poqi_runner.agreement.result import Agreement
-from poqi_runner.kinds.classes.kind import vote
-from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.reading.bundled import CLASS_NAMES, SHIPPED
-from poqi_runner.report.page import Report
+from poqi_ensembles.agreement.export import PAGES, Results, check_save_labels, save_labels
+from poqi_ensembles.agreement.result import Agreement
+from poqi_ensembles.kinds.classes.kind import vote
+from poqi_ensembles.kinds.outputs import LoadedAnswers
+from poqi_ensembles.report.page import Report
+from poqi_runner.paper.outputs import CLASS_NAMES, SHIPPED
 from poqi_runner.voting.rules import Rules
 
 

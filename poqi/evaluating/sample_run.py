@@ -17,9 +17,9 @@ from poqi_core.messages.prediction import ABSTAINS, Label, label_or_batch_of, la
 from poqi_core.properties import property_named
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Names, Run
-from poqi_runner.agreement.vote import create_simulation, mixes_samples, vote_on
-from poqi_runner.kinds.classes.evaluation import needs_no_messages
-from poqi_runner.kinds.outputs import LoadedAnswers
+from poqi_ensembles.agreement.vote import create_simulation, mixes_samples, vote_on
+from poqi_ensembles.kinds.classes.evaluation import needs_no_messages
+from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_runner.simulation.crashes import are_too_few_running
 from poqi_runner.simulation.excerpt import SampleRun, cut_from_count, cut_from_simulation
 from poqi_runner.voting.crowd import is_crowd

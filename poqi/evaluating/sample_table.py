@@ -13,19 +13,19 @@ from poqi_common.core_edits import EDITED
 from poqi_common.errors import CommandError
 from poqi_common.output import SAMPLE_OUTCOMES
 from poqi_common.progress import StepProgress
-from poqi_runner.agreement.export import Columns
-from poqi_runner.kinds.classes.evaluation import (
+from poqi_ensembles.agreement.export import Columns
+from poqi_ensembles.findings.findings import VoteFindings
+from poqi_ensembles.findings.table import SAMPLE, name_labels
+from poqi_ensembles.kinds.classes.evaluation import (
     SimulatedLabels,
     label_by_counting,
     label_by_simulation,
 )
-from poqi_runner.protocol_names import runs_an_edit
+from poqi_ensembles.protocol_names import runs_an_edit
 from poqi_runner.simulation.run import SimulatedRun
 from poqi_runner.simulation.verdicts import judge_run
 from poqi_runner.voting.accuracy import METHODS
 from poqi_runner.voting.decisions import UNDECIDED
-from poqi_runner.voting.findings import VoteFindings
-from poqi_runner.voting.table import SAMPLE, name_labels
 from poqi_runner.voting.tally import Integers
 from poqi_runner.voting.weights import Floats
 

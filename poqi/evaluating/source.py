@@ -14,25 +14,26 @@ from poqi.arguments.values import check_choice, check_optional_integer, plain_va
 from poqi.evaluating.given_truth import Truth, read_truth
 from poqi_common.arguments import spell_argument, spell_either
 from poqi_common.errors import CommandError
+from poqi_ensembles.formats.table import NO_HEADER
+from poqi_ensembles.kinds.classes.numbering import GivenClasses, class_names
+from poqi_ensembles.kinds.classes.scores import KINDS_OF_SCORES
+from poqi_ensembles.kinds.texts.statements import TEXT_TYPES
+from poqi_ensembles.load import Networks
+from poqi_ensembles.models.data_sets.content import is_data_set
+from poqi_ensembles.models.names import form_of
+from poqi_ensembles.models.result import AskedModels
+from poqi_ensembles.paper.schema import OUTPUTS_SCHEMA
+from poqi_ensembles.reading.containers import as_cells
+from poqi_ensembles.reading.models import names_in
+from poqi_ensembles.reading.request import ReadRequest
+from poqi_ensembles.reading.schema import FORMS, GivenSchema, Schema, schemas_of
+from poqi_ensembles.reading.truth_keys import TruthKeys
 from poqi_runner.errors import DataError
-from poqi_runner.formats.table import NO_HEADER
-from poqi_runner.kinds.classes.numbering import GivenClasses, class_names
-from poqi_runner.kinds.classes.scores import KINDS_OF_SCORES
-from poqi_runner.kinds.texts.statements import TEXT_TYPES
-from poqi_runner.load import Networks
-from poqi_runner.models.data_sets.content import is_data_set
-from poqi_runner.models.names import form_of
-from poqi_runner.models.result import AskedModels
+from poqi_runner.paper.outputs import SHIPPED
 from poqi_runner.paper.published import DATA_SETS
-from poqi_runner.reading.bundled import OUTPUTS_SCHEMA, SHIPPED
-from poqi_runner.reading.containers import as_cells
-from poqi_runner.reading.models import names_in
-from poqi_runner.reading.request import ReadRequest
-from poqi_runner.reading.schema import FORMS, GivenSchema, Schema, schemas_of
-from poqi_runner.reading.truth_keys import TruthKeys
 
 if TYPE_CHECKING:
-    from poqi_runner.models.inputs.input_set import InputSet
+    from poqi_ensembles.models.inputs.input_set import InputSet
 
 ONLY_FOR_EVALUATE = ("masks", "numbers", "multilabel", "boxes", *FORMS)
 """Kinds of answers that only the command ``poqi evaluate`` accepts."""

@@ -6,9 +6,9 @@ from typing import NamedTuple
 
 from poqi.evaluating.source import ONLY_FOR_EVALUATE, AnswerSource
 from poqi_common.errors import CommandError
-from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.models.names import CACHE
-from poqi_runner.reading.models import choose_nodes
+from poqi_ensembles.kinds.outputs import LoadedAnswers
+from poqi_ensembles.models.names import CACHE
+from poqi_ensembles.reading.models import choose_nodes
 
 _OTHER_KINDS = (*ONLY_FOR_EVALUATE, "tags")
 """The names that users, schemas and models have for answers that are no classes."""

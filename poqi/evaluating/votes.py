@@ -7,9 +7,9 @@ import numpy as np
 from poqi_common.arguments import spell_argument
 from poqi_common.words import counted
 from poqi_core.readings import Readings
-from poqi_runner.kinds.classes.kind import warnings_about_models
-from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.protocol_names import name_published
+from poqi_ensembles.kinds.classes.kind import warnings_about_models
+from poqi_ensembles.kinds.outputs import LoadedAnswers
+from poqi_ensembles.protocol_names import name_published
 from poqi_runner.voting.rules import Rules
 
 _MANY_MODELS = 10

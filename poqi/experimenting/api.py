@@ -18,11 +18,11 @@ from poqi.experimenting.request import (
     list_items,
 )
 from poqi.experimenting.worst_liars import spell_given_source
-from poqi_runner.experiments.inside import RuleInside
-from poqi_runner.experiments.result import Experiment
-from poqi_runner.kinds.classes.numbering import GivenClasses
-from poqi_runner.load import Networks
-from poqi_runner.reading.schema import GivenSchema
+from poqi_ensembles.experiments.inside import RuleInside
+from poqi_ensembles.experiments.result import Experiment
+from poqi_ensembles.kinds.classes.numbering import GivenClasses
+from poqi_ensembles.load import Networks
+from poqi_ensembles.reading.schema import GivenSchema
 from poqi_runner.simulation.attacks import Attack
 from poqi_runner.voting.weights import Floats
 

@@ -17,17 +17,17 @@ from poqi_checker.instance import QuestionError
 from poqi_common.words import counted, joined
 from poqi_core import ConfigError
 from poqi_core.readings import profile_named
-from poqi_runner.experiments.close_votes import CloseVotes
-from poqi_runner.experiments.design import Design
-from poqi_runner.experiments.methods import (
+from poqi_ensembles.experiments.close_votes import CloseVotes
+from poqi_ensembles.experiments.design import Design
+from poqi_ensembles.experiments.methods import (
     AnyMethod,
     BaselineMethod,
     Ensemble,
     InsideMethod,
     ProtocolMethod,
 )
-from poqi_runner.experiments.rows import CertifiedShares
-from poqi_runner.experiments.schedule import Runs
+from poqi_ensembles.experiments.rows import CertifiedShares
+from poqi_ensembles.experiments.schedule import Runs
 
 
 class CertifiedColumn(NamedTuple):

@@ -29,16 +29,16 @@ from poqi_common.errors import IN_COMMAND, CommandError, Exit
 from poqi_common.progress import environment_of_part
 from poqi_common.words import first_of
 from poqi_core.version import __version__
-from poqi_runner.errors import DataError, writing
-from poqi_runner.experiments.design import Design, Titled, methods_of
-from poqi_runner.experiments.inside import RuleInside
-from poqi_runner.experiments.methods import (
+from poqi_ensembles.experiments.design import Design, Titled, methods_of
+from poqi_ensembles.experiments.inside import RuleInside
+from poqi_ensembles.experiments.methods import (
     AnyMethod,
     Ensemble,
     InsideMethod,
     ProtocolMethod,
     find_protocol,
 )
+from poqi_runner.errors import DataError, writing
 
 _WORKER = Path(__file__).with_name("other_core_worker.py")
 

@@ -17,23 +17,23 @@ from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
 from poqi_common.resources import cores
 from poqi_common.temporary_folder import temporary_folder
-from poqi_runner.experiments.caveats import (
+from poqi_ensembles.experiments.caveats import (
     decide_without_liars,
     warn_of_design,
     warn_of_memory,
     warn_of_repeated_samples,
 )
-from poqi_runner.experiments.design import Design, as_list, placements_of
-from poqi_runner.experiments.methods import (
+from poqi_ensembles.experiments.design import Design, as_list, placements_of
+from poqi_ensembles.experiments.methods import (
     Ensemble,
     build_ensemble,
     find_protocol,
     is_unchanged,
 )
-from poqi_runner.experiments.result import Experiment
-from poqi_runner.experiments.schedule import draw_lies
-from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.models.cache.order import are_positional
+from poqi_ensembles.experiments.result import Experiment
+from poqi_ensembles.experiments.schedule import draw_lies
+from poqi_ensembles.kinds.outputs import LoadedAnswers
+from poqi_ensembles.models.cache.order import are_positional
 from poqi_runner.voting.rules import Rules
 
 

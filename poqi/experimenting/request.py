@@ -20,9 +20,9 @@ from poqi_common.arguments import spell_argument
 from poqi_common.core_edits import name_with_edits
 from poqi_common.errors import CommandError
 from poqi_core.readings import PROFILES
-from poqi_runner.experiments.design import Design, Titled, as_list, attackers_of, methods_of
-from poqi_runner.experiments.inside import UNCHANGED, inside
-from poqi_runner.experiments.methods import AnyMethod, find_protocol, is_unchanged
+from poqi_ensembles.experiments.design import Design, Titled, as_list, attackers_of, methods_of
+from poqi_ensembles.experiments.inside import UNCHANGED, inside
+from poqi_ensembles.experiments.methods import AnyMethod, find_protocol, is_unchanged
 
 DEFAULT_METHODS = ("hardened", "majority", "weighted_average", "median")
 DEFAULT_ATTACKS = ("random", "adaptive")

@@ -11,10 +11,10 @@ from poqi_common.core_edits import EDITED, name_with_edits
 from poqi_common.errors import CommandError
 from poqi_common.fileio import cache_folder
 from poqi_core import ConfigError
-from poqi_runner.experiments.design import Design
-from poqi_runner.experiments.methods import AnyMethod, Ensemble, ProtocolMethod, find_protocol
-from poqi_runner.experiments.schedule import Runs, run_all
-from poqi_runner.experiments.store import RunStore
+from poqi_ensembles.experiments.design import Design
+from poqi_ensembles.experiments.methods import AnyMethod, Ensemble, ProtocolMethod, find_protocol
+from poqi_ensembles.experiments.schedule import Runs, run_all
+from poqi_ensembles.experiments.store import RunStore
 
 
 class CoreResults(NamedTuple):

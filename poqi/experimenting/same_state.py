@@ -16,10 +16,10 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_common.arguments import spell_either
-from poqi_runner.experiments.design import Design
-from poqi_runner.experiments.lying import Attacker, Conspiracy, RunSetting
-from poqi_runner.experiments.methods import Ensemble, InsideMethod
-from poqi_runner.experiments.user_code import ExperimentError
+from poqi_ensembles.experiments.design import Design
+from poqi_ensembles.experiments.lying import Attacker, Conspiracy, RunSetting
+from poqi_ensembles.experiments.methods import Ensemble, InsideMethod
+from poqi_ensembles.experiments.user_code import ExperimentError
 
 _RANDOM_SAMPLES, _MOST_TABLES = 200, 20
 """A rule gets random votes for so many samples, in tables of the real size."""

@@ -4,11 +4,11 @@ from collections.abc import Sequence
 
 from poqi.experimenting.running import CoreResults, mark_edited
 from poqi_common.core_edits import edited_rules
-from poqi_runner.experiments.caveats import list_caveats
-from poqi_runner.experiments.design import Design
-from poqi_runner.experiments.methods import Ensemble
-from poqi_runner.experiments.result import Experiment
-from poqi_runner.experiments.rows import rows_of
+from poqi_ensembles.experiments.caveats import list_caveats
+from poqi_ensembles.experiments.design import Design
+from poqi_ensembles.experiments.methods import Ensemble
+from poqi_ensembles.experiments.result import Experiment
+from poqi_ensembles.experiments.rows import rows_of
 
 
 def sum_up(ensemble: Ensemble, design: Design, parts: Sequence[CoreResults]) -> Experiment:

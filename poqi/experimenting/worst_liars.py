@@ -14,11 +14,11 @@ from poqi_common.terminal import printable
 from poqi_common.words import counted, without_passwords
 from poqi_core import Config
 from poqi_core.readings import profile_named
-from poqi_runner.experiments.design import Design
-from poqi_runner.experiments.enumeration import Enumeration, count_late_votes
-from poqi_runner.experiments.methods import Ensemble, InsideMethod, find_protocol, is_unchanged
-from poqi_runner.experiments.premises import NoCertificateError
-from poqi_runner.formats.table import NO_HEADER
+from poqi_ensembles.experiments.design import Design
+from poqi_ensembles.experiments.enumeration import Enumeration, count_late_votes
+from poqi_ensembles.experiments.methods import Ensemble, InsideMethod, find_protocol, is_unchanged
+from poqi_ensembles.experiments.premises import NoCertificateError
+from poqi_ensembles.formats.table import NO_HEADER
 
 _NODES_PER_FAULT = {"hardened": 3, "synchronous": 2}
 """Profile -> the k for which its certificate needs N > k f."""

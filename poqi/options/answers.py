@@ -9,14 +9,14 @@ from poqi.evaluating.source import KINDS, AnswerSource, ModelsToAsk, list_names
 from poqi.options.common import whole_number_from
 from poqi_common.arguments import spell_flag
 from poqi_common.errors import CommandError
+from poqi_ensembles.formats.csv import lines_in
+from poqi_ensembles.formats.table import NO_HEADER
+from poqi_ensembles.kinds.texts.statements import TEXT_TYPES
+from poqi_ensembles.models.names import CACHE
+from poqi_ensembles.reading.models import EXCLUDED_BY_DEFAULT, names_in
+from poqi_ensembles.reading.schema import FORMS, SCHEMA_FILE, Schema, keys_in, schemas_of
 from poqi_runner.errors import DataError
-from poqi_runner.formats.csv import lines_in
-from poqi_runner.formats.table import NO_HEADER
-from poqi_runner.kinds.texts.statements import TEXT_TYPES
-from poqi_runner.models.names import CACHE
 from poqi_runner.paper.published import DATA_SETS
-from poqi_runner.reading.models import EXCLUDED_BY_DEFAULT, names_in
-from poqi_runner.reading.schema import FORMS, SCHEMA_FILE, Schema, keys_in, schemas_of
 
 
 def add_source_options(parser: argparse.ArgumentParser, *, has_data_set: bool = True) -> None:

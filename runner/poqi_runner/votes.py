@@ -245,3 +245,9 @@ def _indexes_in(kept: NDArray[np.int64], labels: NDArray[np.int64]) -> NDArray[n
     """
     lower = sum((column < labels for column in kept.T), np.zeros(labels.shape, dtype=np.int64))
     return np.where(labels < 0, labels, lower)
+
+
+def softmax(logits: NDArray[np.float64]) -> NDArray[np.float64]:
+    """Compute the softmax over the last axis."""
+    powers = np.exp(logits - logits.max(axis=-1, keepdims=True))
+    return np.asarray(powers / powers.sum(axis=-1, keepdims=True))

@@ -357,13 +357,13 @@ def test_import_poqi_loads_no_other_package() -> None:
 @pytest.mark.parametrize(
     "name",
     [
-        "poqi_runner.agree",
+        "poqi_ensembles.agree",
         "poqi.certifying.api",
         "poqi.experimenting.api",
         "poqi.checking.api",
-        "poqi_runner.kinds.texts.options",
-        "poqi_runner.kinds.texts.statements",
-        "poqi_runner.kinds.texts.formulas",
+        "poqi_ensembles.kinds.texts.options",
+        "poqi_ensembles.kinds.texts.statements",
+        "poqi_ensembles.kinds.texts.formulas",
         "poqi.sklearn",
     ],
 )

@@ -13,7 +13,7 @@ import pytest
 
 import poqi
 from poqi.main import main
-from poqi_runner.voting.suspects import suspicious_nodes
+from poqi_ensembles.findings.suspects import suspicious_nodes
 
 COLUMNS = {"sample": "task", "model": "worker", "answer": "label"}
 GANG = {f"w{worker}" for worker in range(12)}

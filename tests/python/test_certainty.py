@@ -12,7 +12,7 @@ import pytest
 import poqi
 from poqi.main import main
 from poqi_core.protocols.plurality import plurality
-from poqi_runner.agreement.vote import vote_on
+from poqi_ensembles.agreement.vote import vote_on
 from poqi_runner.votes import NodeAnswers, SparseVotes
 from poqi_runner.voting.rules import Rules
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.runner.helpers.read_files import vote_and_warnings
+from tests.ensembles.helpers.read_files import vote_and_warnings
 
 SENTIMENTS = ["negative", "positive"]
 

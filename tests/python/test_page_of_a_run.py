@@ -1,5 +1,6 @@
-"""The page of a simulated run: :mod:`poqi_runner.report.run` and :mod:`poqi_runner.report.charts`.
+"""The page of a simulated run.
 
+Tests of :mod:`poqi_ensembles.report.run` and :mod:`poqi_ensembles.report.charts`.
 The rewards are those that :mod:`poqi_runner.simulation.run` notes.
 """
 

@@ -1,6 +1,6 @@
 """A printed result lists its first samples.
 
-Tests of :mod:`poqi_runner.voting.table` and :mod:`poqi_runner.kinds.boxes.result`.
+Tests of :mod:`poqi_ensembles.findings.table` and :mod:`poqi_ensembles.kinds.boxes.result`.
 """
 
 import numpy as np

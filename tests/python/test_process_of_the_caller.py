@@ -14,8 +14,8 @@ import pytest
 
 import poqi
 from poqi.main import main
-from poqi_runner.formats import numpy as numpy_files
-from poqi_runner.formats import registry
+from poqi_ensembles.formats import registry
+from poqi_runner import numpy_files
 from tests.selection import as_slow
 
 VOTES = [[0, 1, 1, 0], [0, 1, 0, 0], [0, 1, 1, 1], [1, 1, 1, 0]]

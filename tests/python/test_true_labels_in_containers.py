@@ -1,6 +1,6 @@
 """The same true labels give the same result in any container, however the answers arrive.
 
-Tests of :mod:`poqi.evaluating.given_truth` and :mod:`poqi_runner.reading.truth_keys`.
+Tests of :mod:`poqi.evaluating.given_truth` and :mod:`poqi_ensembles.reading.truth_keys`.
 """
 
 from pathlib import Path, PurePath

@@ -15,8 +15,8 @@ from poqi_core import Config
 from poqi_core.messages.events import Received
 from poqi_core.readings import profile_named
 from poqi_core.runs.possible_events import Execution
-from poqi_runner.experiments.enumeration import Enumeration, count_late_votes
-from poqi_runner.kinds.outputs import LabelledScores
+from poqi_ensembles.experiments.enumeration import Enumeration, count_late_votes
+from poqi_ensembles.kinds.outputs import LabelledScores
 from poqi_runner.simulation.attacks import Attack
 from poqi_runner.simulation.evidence import EvidenceLog, read_signed_labels
 from poqi_runner.simulation.network import SendingOrder

@@ -17,8 +17,8 @@ from poqi_checker.question import Question
 from poqi_core.history import Record
 from poqi_core.readings import HARDENED, PAPER, Readings
 from poqi_core.runs.possible_events import Execution
-from poqi_runner.experiments.methods import BaselineMethod, Ensemble
-from poqi_runner.kinds.outputs import LabelledScores
+from poqi_ensembles.experiments.methods import BaselineMethod, Ensemble
+from poqi_ensembles.kinds.outputs import LabelledScores
 from tests.selection import as_slow
 from tests.soaking import in_soak
 

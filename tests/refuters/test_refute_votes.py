@@ -10,7 +10,7 @@ import pytest
 
 import poqi
 from poqi.main import main
-from poqi_runner.guessing.layout import LayoutError
+from poqi_ensembles.guessing.layout import LayoutError
 from tests.refuters.lies import (
     CLASSES,
     anything,

@@ -13,7 +13,7 @@ import poqi_traces
 from poqi.main import main
 from poqi_checker.answer import answer
 from poqi_core.runs.possible_events import DepartureError
-from poqi_runner.models.cache.reads import Dependencies
+from poqi_ensembles.models.cache.reads import Dependencies
 from tests.released.keep_work import questions
 
 HERE = Path(__file__).parent
@@ -49,6 +49,7 @@ def test_cached_and_pickled_answers_are_reused(release, tmp_path, monkeypatch):
     ("file", "counts"),
     [
         ("runner/poqi_runner/models/features.py", False),
+        ("ensembles/poqi_ensembles/models/ask.py", False),
         ("cluster/poqi_cluster/language_model.py", False),
         ("runner/poqi_runner/paper/networks.py", True),
         ("my_poqi_runner/models/features.py", True),

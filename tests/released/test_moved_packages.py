@@ -1,7 +1,9 @@
-"""The modules of ``poqi_checker.actors`` and ``poqi_checker.examples`` keep their old names."""
+"""The modules that moved to ``poqi_custom`` and ``poqi_ensembles`` keep their old names."""
 
 import pickle
+import re
 import runpy
+import subprocess
 import sys
 from importlib import import_module
 from pkgutil import walk_packages
@@ -9,6 +11,7 @@ from pkgutil import walk_packages
 import pytest
 
 import poqi_custom
+import poqi_ensembles
 from poqi_custom.examples import two_phase_commit
 
 MODULES = [one.name for one in walk_packages(poqi_custom.__path__, "poqi_custom.") if not one.ispkg]
@@ -50,3 +53,39 @@ def test_an_example_runs_as_a_program(capsys, monkeypatch) -> None:
 def test_a_module_that_never_existed_is_not_found() -> None:
     with pytest.raises(ModuleNotFoundError, match=r"poqi_checker\.examples\.raft"):
         import_module("poqi_checker.examples.raft")
+
+
+def name_in_runner(module: str) -> str:
+    """Return the name that a module of the ensembles had in 0.21.0."""
+    rest = module.removeprefix("poqi_ensembles.")
+    return f"poqi_runner.{re.sub('^findings', 'voting', rest)}"
+
+
+@pytest.mark.slow  # Imports every module.
+def test_the_runner_still_gives_the_classes_and_functions_of_the_ensembles() -> None:
+    found = walk_packages(poqi_ensembles.__path__, "poqi_ensembles.")
+    new = "poqi_ensembles.errors", "poqi_ensembles.paper.schema"
+    compared = 0
+    for name in (one.name for one in found if not one.ispkg and one.name not in new):
+        try:
+            today = vars(import_module(name))
+        except ModuleNotFoundError:  # It needs torch, or another optional package.
+            continue
+        old = import_module(name_in_runner(name))
+        for attribute, value in today.items():
+            if getattr(value, "__module__", None) == name:
+                assert getattr(old, attribute) is value, (name, attribute)
+                compared += 1
+    assert compared > 1000
+
+
+@pytest.mark.slow  # Starts Python.
+def test_a_pickle_finds_its_class_although_git_has_left_the_former_folder(tmp_path) -> None:
+    (tmp_path / "models/inputs/__pycache__").mkdir(parents=True)
+    program = (
+        "import pickle, poqi_runner\n"
+        f"poqi_runner.__path__.append({str(tmp_path)!r})\n"
+        "print(pickle.loads(b'cpoqi_runner.models.inputs\\nInputSet\\n.').__module__)"
+    )
+    printed = subprocess.check_output([sys.executable, "-c", program], text=True)
+    assert printed == "poqi_ensembles.models.inputs.input_set\n"

@@ -7,7 +7,7 @@ from zipfile import ZipFile
 import pytest
 
 import poqi
-from tests.runner.helpers.chat_servers import chat_server, reply
+from tests.ensembles.helpers.chat_servers import chat_server, reply
 
 PORT = 21_970
 """Port of the server whose replies are stored."""

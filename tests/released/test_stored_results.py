@@ -14,7 +14,7 @@ import pytest
 import poqi
 from poqi.commands import paper_tables
 from poqi.main import main
-from poqi_runner.reading.bundled import read_outputs
+from poqi_runner.paper.outputs import read_outputs
 
 STORED = Path(__file__).parent / "d83d1e6"
 

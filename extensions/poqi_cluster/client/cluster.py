@@ -32,7 +32,7 @@ from poqi_cluster.membership.changes import MemberChange, next_cluster
 from poqi_cluster.membership.epochs import EpochLink, apply_changes, clusters_after
 from poqi_cluster.monitoring.metrics import NodeStatus
 from poqi_common.retry import TransientError, retry
-from poqi_runner.models.images.pictures import with_pixels
+from poqi_ensembles.models.images.pictures import with_pixels
 
 _CHECK_EVERY = 0.1
 """Seconds between checks of whether a membership change has taken effect."""

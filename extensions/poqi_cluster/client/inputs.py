@@ -4,8 +4,8 @@ from pathlib import Path
 
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.inputs import MOST_BYTES, Inputs, inputs_of
+from poqi_ensembles.models.inputs.files import naming_file, values_in
 from poqi_runner.errors import DataError
-from poqi_runner.models.inputs.files import naming_file, values_in
 
 
 def load_inputs(path: str | Path) -> Inputs:

@@ -9,9 +9,9 @@ from typing import NamedTuple, TypeVar
 
 from poqi_cluster.network.wire import LONGEST_MODEL
 from poqi_common.words import without_passwords
-from poqi_runner.models.functions import file_of
-from poqi_runner.models.load import digest_of
-from poqi_runner.models.names import form_of
+from poqi_ensembles.models.functions import file_of
+from poqi_ensembles.models.load import digest_of
+from poqi_ensembles.models.names import form_of
 
 Loaded = TypeVar("Loaded")
 

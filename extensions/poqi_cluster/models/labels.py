@@ -18,10 +18,10 @@ from numpy.typing import NDArray
 from poqi_common.words import counted
 from poqi_core.messages.message_limits import LARGEST_LABEL, LARGEST_NUMBER
 from poqi_core.messages.prediction import ABSTAINS, ZERO, Label
-from poqi_runner.formats.coded import Coded, text_of
-from poqi_runner.formats.frames import without_tensors
-from poqi_runner.kinds.classes.scores import ScoreKind, best_classes
-from poqi_runner.reading.containers import answers_of
+from poqi_ensembles.formats.coded import Coded, text_of
+from poqi_ensembles.formats.frames import without_tensors
+from poqi_ensembles.kinds.classes.scores import ScoreKind, best_classes
+from poqi_ensembles.reading.containers import answers_of
 
 Labels: TypeAlias = tuple[Label, ...]
 

@@ -19,7 +19,7 @@ from multiprocessing.connection import Connection
 from typing import Generic, Self, TypeAlias, TypeVar, cast
 
 from poqi_cluster.errors import ClusterError
-from poqi_runner.models.model import ModelLoadError, reason_of
+from poqi_ensembles.models.model import ModelLoadError, reason_of
 
 _GUARD = "import os; os.read(0, 1); os.killpg(0, 9)"
 """Program of the guard.  Only the node has the other end of its standard input."""

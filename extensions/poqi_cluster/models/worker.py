@@ -1,6 +1,6 @@
 """Run a node's model in a subprocess, with timeouts for loading and for each batch.
 
-What a model can be, and how it is loaded, is in :mod:`poqi_runner.models.load`.
+What a model can be, and how it is loaded, is in :mod:`poqi_ensembles.models.load`.
 
 If the model raises an exception, hangs or crashes, it is retried with fewer inputs at a time, so
 that the other inputs still get labels.  The node continues without the labels that are missing.
@@ -32,8 +32,8 @@ from poqi_cluster.models.process import FunctionProcess, ProcessEndedError
 from poqi_cluster.monitoring.log import LOG
 from poqi_common.words import counted, listed
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_runner.models.load import load_model
-from poqi_runner.models.model import (
+from poqi_ensembles.models.load import load_model
+from poqi_ensembles.models.model import (
     MODEL_SECONDS,
     LoadedModel,
     Replies,
@@ -42,7 +42,7 @@ from poqi_runner.models.model import (
     in_halves,
     reason_of,
 )
-from poqi_runner.reading.spelling import classes_of_labels
+from poqi_ensembles.reading.spelling import classes_of_labels
 
 _PARTS, _SHARE = 32, 0.1
 """Settings for finding the inputs that make a model hang or crash.

@@ -1,1 +1,1 @@
-"""Reproduce the paper's experiments: data sets, networks, training, results."""
+"""The paper's networks: their data sets, their training, and their stored outputs."""

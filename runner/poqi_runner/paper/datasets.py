@@ -20,8 +20,8 @@ from poqi_common.progress import TaskProgress
 from poqi_common.terminal import print_message
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError
-from poqi_runner.formats.numpy import read_arrays
-from poqi_runner.reading.bundled import CLASS_NAMES
+from poqi_runner.numpy_files import read_arrays
+from poqi_runner.paper.outputs import CLASS_NAMES
 
 _PUBLISHED_FILES = {
     "cifar10": "cifar-10-batches-py",

@@ -10,13 +10,13 @@ from numpy.typing import NDArray
 from torch import Tensor, nn
 
 from poqi_runner.errors import DataError
-from poqi_runner.kinds.classes.scores import softmax
 from poqi_runner.paper.datasets import DataSet, Normalisation, Samples
 from poqi_runner.paper.networks import build
+from poqi_runner.paper.outputs import OutputsFile, rounded
 from poqi_runner.paper.published import NETWORKS
 from poqi_runner.paper.weights import read_tensors
 from poqi_runner.provenance import Json, Note, digest, machine_and_versions
-from poqi_runner.reading.bundled import OutputsFile, rounded
+from poqi_runner.votes import softmax
 
 
 class Normaliser:

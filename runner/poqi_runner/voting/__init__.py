@@ -1,1 +1,1 @@
-"""Counting votes: the rule, weights, known answers, how sure an answer is, and who may lie."""
+"""Counting votes: the rule, weights, known answers, the baselines, and how sure an answer is."""

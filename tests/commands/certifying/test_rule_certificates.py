@@ -14,7 +14,7 @@ import pytest
 import poqi
 from poqi.certifying import rule_certificates
 from poqi.main import main
-from poqi_runner.experiments import enumeration
+from poqi_ensembles.experiments import enumeration
 from tests.soaking import seed_range
 
 RULES = """

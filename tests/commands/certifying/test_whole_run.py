@@ -15,7 +15,7 @@ from poqi.certifying.whole_run import AttackedSequence, Piece
 from poqi.main import main
 from poqi_checker.poqi_protocol.adversary.splitting import Split
 from poqi_core import Config
-from poqi_runner.kinds.outputs import LabelledScores
+from poqi_ensembles.kinds.outputs import LabelledScores
 
 BEHIND, AHEAD = Split
 SIX = "abaaa" + " bbbbb" * 5

@@ -10,7 +10,7 @@ from PIL import Image
 from poqi.client import load_inputs
 from poqi.main import main
 from poqi_cluster.inputs import as_sent, inputs_of, request_of
-from poqi_runner.models.images.pictures import with_pixels
+from poqi_ensembles.models.images.pictures import with_pixels
 from tests.extensions.cluster.helpers.cluster_folders import create_cluster
 
 GREY = Image.fromarray(np.arange(0, 240, 5, dtype=np.uint8).reshape(6, 8))

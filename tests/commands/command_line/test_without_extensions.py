@@ -37,7 +37,8 @@ OLDER_INSTALLATION = """
 import sys
 from pathlib import Path
 
-sys.path[:] = [folder for folder in sys.path if Path(folder).name != "extensions"]
+later = "extensions", "ensembles"
+sys.path[:] = [folder for folder in sys.path if Path(folder).name not in later]
 from poqi.main import entry
 
 entry()
@@ -57,6 +58,8 @@ def test_the_three_uses_and_their_errors_load_no_extension(tmp_path) -> None:
         ("check mine.py", ""),
         ("check --profile hardened -n 4 -f 1 --members 0,1,2,new", ""),
         ("cluster status lab", ""),
+        ("evaluate --samples 2", ""),
+        ("certify -f 1", ""),
         ("cluster start lab", ""),
         # git leaves a former folder in place if it holds compiled files.
         ("cluster start lab", "poqi_cluster/admin/__pycache__"),

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from tests.runner.helpers.read_files import screen_of
+from tests.ensembles.helpers.read_files import screen_of
 
 
 @pytest.mark.slow

@@ -1,7 +1,7 @@
 """What ``poqi evaluate`` reports on a few votes, whose figures can be counted by hand.
 
 Tests of :mod:`poqi.evaluating.text`, :mod:`poqi.evaluating.details`, :mod:`poqi.evaluating.fields`
-and :mod:`poqi.evaluating.votes`, and of a run's page in :mod:`poqi_runner.report.vote`.
+and :mod:`poqi.evaluating.votes`, and of a run's page in :mod:`poqi_ensembles.report.vote`.
 """
 
 import json
@@ -14,7 +14,7 @@ import pandas as pd
 import pytest
 
 from poqi.main import main
-from poqi_runner.kinds.classes import kind
+from poqi_ensembles.kinds.classes import kind
 from tests.commands.evaluating.test_html import words
 
 VOTES = {"ann": "abaa", "bob": "abaa", "eve": "abab", "joe": "abbb", "truth": "abaa"}

@@ -30,10 +30,10 @@ from poqi_core.messages.message_types import Relay
 from poqi_core.properties import property_named
 from poqi_core.readings import PROFILES, with_changes
 from poqi_core.runs.possible_events import DepartureError
-from poqi_runner.kinds.classes import kind
-from poqi_runner.kinds.outputs import LoadedAnswers
-from poqi_runner.load import read
-from poqi_runner.reading.request import ReadRequest
+from poqi_ensembles.kinds.classes import kind
+from poqi_ensembles.kinds.outputs import LoadedAnswers
+from poqi_ensembles.load import read
+from poqi_ensembles.reading.request import ReadRequest
 from poqi_runner.simulation.attacks import ATTACKS
 from poqi_runner.simulation.verdicts import judge_run
 from poqi_runner.voting.rules import Rules

@@ -11,7 +11,7 @@ from PIL import Image
 
 import poqi
 from poqi.main import main
-from tests.runner.helpers.read_files import report_on, screen_of
+from tests.ensembles.helpers.read_files import report_on, screen_of
 from tests.selection import as_slow
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")

@@ -1,8 +1,9 @@
 """Each form of an evaluation's report fits the terminal, and does what it promises or suggests.
 
 The report is that of :mod:`poqi.evaluating.text`.  What it says of renumbered labels comes from
-:mod:`poqi_runner.kinds.truth`, :mod:`poqi_runner.kinds.classes.kind` and
-:mod:`poqi_runner.report.vote`, and its sample of the data from :mod:`poqi_runner.guessing.guess`.
+:mod:`poqi_ensembles.kinds.truth`, :mod:`poqi_ensembles.kinds.classes.kind` and
+:mod:`poqi_ensembles.report.vote`, and its sample of the data from
+:mod:`poqi_ensembles.guessing.guess`.
 """
 
 import json

@@ -6,11 +6,11 @@ from pathlib import Path
 
 import pytest
 
-from poqi_runner.experiments.lying import RunSetting
-from poqi_runner.experiments.schedule import run_all
-from poqi_runner.paper.earlier_runs import EarlierRuns
-from poqi_runner.paper.experiments import VARIANTS, design_of, source_of
-from poqi_runner.paper.tables import DataSetResult, tables_page
+from poqi_ensembles.experiments.lying import RunSetting
+from poqi_ensembles.experiments.schedule import run_all
+from poqi_ensembles.paper.earlier_runs import EarlierRuns
+from poqi_ensembles.paper.experiments import VARIANTS, design_of, source_of
+from poqi_ensembles.paper.tables import DataSetResult, tables_page
 from poqi_runner.simulation.attacks import ATTACKS
 
 RELEASED = Path(__file__).parents[2] / "released" / "d83d1e6"

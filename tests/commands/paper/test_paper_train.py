@@ -9,8 +9,8 @@ import numpy as np
 import pytest
 
 from poqi.main import main
+from poqi_runner.paper.outputs import read_outputs
 from poqi_runner.provenance import digest
-from poqi_runner.reading.bundled import read_outputs
 
 pytestmark = [
     pytest.mark.torch,

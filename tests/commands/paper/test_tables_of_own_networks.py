@@ -1,7 +1,7 @@
 """``poqi paper tables`` on whatever ``poqi evaluate`` reads.
 
 Tests of :mod:`poqi.commands.paper_tables`, :mod:`poqi.evaluating.paper_data_sets`,
-:mod:`poqi_runner.paper.experiments` and :mod:`poqi_runner.paper.tables`.
+:mod:`poqi_ensembles.paper.experiments` and :mod:`poqi_ensembles.paper.tables`.
 """
 
 import json

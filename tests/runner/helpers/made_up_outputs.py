@@ -8,7 +8,7 @@ from typing import Any, NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from tests.runner.helpers.read_files import report_on, vote_on
+from tests.ensembles.helpers.read_files import report_on, vote_on
 
 
 def vectors_of(labels: Sequence[Sequence[int]], classes: int = 10) -> NDArray[np.float64]:

@@ -3,7 +3,7 @@
 import numpy as np
 import pytest
 
-from poqi_runner.agreement.vote import create_simulation
+from poqi_ensembles.agreement.vote import create_simulation
 from poqi_runner.votes import scores_of_votes
 from poqi_runner.voting.rules import Rules
 

@@ -6,10 +6,10 @@ import pytest
 from poqi.evaluating.converted_scores import convert_scores
 from poqi.main import main
 from poqi_common.progress import StepProgress
-from poqi_runner.agreement.vote import simulate
-from poqi_runner.kinds.classes.evaluation import label_by_simulation
-from poqi_runner.kinds.classes.scores import sum_to
-from poqi_runner.load import read
+from poqi_ensembles.agreement.vote import simulate
+from poqi_ensembles.kinds.classes.evaluation import label_by_simulation
+from poqi_ensembles.kinds.classes.scores import sum_to
+from poqi_ensembles.load import read
 from poqi_runner.simulation.attacks import AttackView, Colluding
 from poqi_runner.voting.accuracy import METHODS
 from poqi_runner.voting.baselines import Baselines, received

@@ -6,8 +6,8 @@ from hypothesis import strategies as st
 
 from poqi_core import Config
 from poqi_core.node.step_outputs import DecisionRule
-from poqi_runner.load import read
-from poqi_runner.reading.bundled import shipped_outputs
+from poqi_ensembles.load import read
+from poqi_runner.paper.outputs import shipped_outputs
 from poqi_runner.simulation.attacks import NOBODY
 from poqi_runner.simulation.network import RandomOrder
 from poqi_runner.simulation.run import SimulatedRun, Simulation

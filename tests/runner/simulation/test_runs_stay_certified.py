@@ -10,8 +10,8 @@ import pytest
 from poqi_checker.poqi_protocol.analyses.worst_case import PublishedProtocol, RepairedProtocol
 from poqi_core import Config
 from poqi_core.readings import HARDENED, PAPER, Readings
-from poqi_runner.load import read
-from poqi_runner.reading.bundled import shipped_outputs
+from poqi_ensembles.load import read
+from poqi_runner.paper.outputs import shipped_outputs
 from poqi_runner.simulation.attacks import ATTACKS
 from poqi_runner.simulation.network import NETWORKS
 from poqi_runner.simulation.run import Simulation

@@ -12,7 +12,7 @@ from poqi_core import EXPERIMENTS, HARDENED, LITERAL, PAPER, SYNCHRONOUS, Config
 from poqi_core.history import EVERY_FACET, Entry, Record, extend_record
 from poqi_core.node.step_outputs import Decided, DecisionRule
 from poqi_core.properties import property_named
-from poqi_runner.report.verdicts import verdict_rows
+from poqi_ensembles.report.verdicts import verdict_rows
 from poqi_runner.simulation import plain
 from poqi_runner.simulation.attacks import ATTACKS, NOBODY
 from poqi_runner.simulation.network import NETWORKS

@@ -27,7 +27,7 @@ from poqi_core.protocols import (
     rules,
     running_timers,
 )
-from poqi_runner.kinds.outputs import LabelledScores
+from poqi_ensembles.kinds.outputs import LabelledScores
 from poqi_runner.votes import SparseVotes
 from poqi_runner.voting.decisions import Gate, decide
 from poqi_runner.voting.edited_vote import MOST_NODES, decide_by_nodes

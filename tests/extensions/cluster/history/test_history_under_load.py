@@ -49,6 +49,7 @@ class Processes:
             "checker",
             "traces",
             "runner",
+            "ensembles",
             "extensions",
             "cluster",
         )  # A release has the last.

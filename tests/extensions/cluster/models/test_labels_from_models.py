@@ -10,8 +10,8 @@ from poqi_cluster.inputs import Inputs, inputs_of
 from poqi_cluster.models.labels import read_answer
 from poqi_cluster.models.worker import ModelProcess
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_runner.models.load import load_model
-from poqi_runner.models.model import ModelLoadError
+from poqi_ensembles.models.load import load_model
+from poqi_ensembles.models.model import ModelLoadError
 
 
 @pytest.mark.parametrize(

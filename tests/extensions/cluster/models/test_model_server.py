@@ -9,7 +9,7 @@ import pytest
 
 import poqi
 from poqi_cluster.models.labels import read_answer
-from poqi_runner.models.load import load_model
+from poqi_ensembles.models.load import load_model
 from tests.extensions.cluster.helpers.cluster_world import free_port
 from tests.extensions.cluster.helpers.served_models import Server, serving
 

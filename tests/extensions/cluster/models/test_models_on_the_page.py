@@ -9,7 +9,7 @@ import pytest
 from poqi_cluster.inputs import Inputs
 from poqi_cluster.models.labels import read_answer
 from poqi_cluster.models.worker import Labels
-from poqi_runner.models.load import load_model
+from poqi_ensembles.models.load import load_model
 
 PAGE = Path(__file__).parents[4] / "extensions/docs/cluster.md"
 

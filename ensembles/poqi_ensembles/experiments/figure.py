@@ -1,0 +1,355 @@
+"""The figure of an experiment: accuracy against liars, with a panel for each attack.
+
+Each method has a marker of its own, so that the figure can be printed in grey.  All bars are
+intervals over the samples, also where the table has one over the seeds.
+
+The figure is dark on white, with sizes that suit a paper.  Of matplotlib's style it takes only the
+typeface, since colours and sizes from there can hide a method, or push the labels out.
+"""
+
+import io
+from collections.abc import Callable, Sequence
+from contextlib import AbstractContextManager
+from math import ceil, nan
+from textwrap import fill
+from typing import TYPE_CHECKING, NamedTuple
+
+import numpy as np
+
+from poqi_common.errors import install_hint
+from poqi_common.output import MARK
+from poqi_common.words import counted
+from poqi_ensembles.experiments.rows import ExperimentRow, state_assumptions
+from poqi_runner.voting.significance import interval_over_samples
+
+if TYPE_CHECKING:
+    from matplotlib.axes import Axes
+    from matplotlib.figure import Figure
+    from matplotlib.lines import Line2D
+
+FIGURES = (".pdf", ".svg", ".png")
+"""Endings of the formats for the figure."""
+
+NEEDS_MATPLOTLIB = f"the figure needs matplotlib; {install_hint('experiments')}"
+
+_COLOURS = "#000000", "#E69F00", "#0072B2", "#D55E00", "#332288", "#56B4E9", "#CC79A7", "#009E73"
+"""Colours that the colour-blind can tell apart, most of them Okabe and Ito's."""
+
+_MARKERS = {"o": 4.5, "s": 4.5, "^": 5.5, "d": 5.5, "*": 8, "v": 5.5, "X": 6.5, ">": 5.5, "P": 6.5}
+"""Marker -> its size.  Similar shapes get a dark and a light colour."""
+
+_ARROW = [(0, 0), (0, -20), (-5, -13), (5, -13), (0, -20)]
+"""The marker that points down from a certified bound which is below the panel."""
+
+_BELOW = "bound below the axis"
+
+_WIDTH = 7.0
+"""Inches across both columns of a paper."""
+
+_PANEL_HEIGHT = 2.5
+_FONT_SIZE = 8
+_LINE_HEIGHT = 0.14
+_LEGEND_HANDLE = 0.45
+_AXIS_LABELS = 0.6
+"""Inches for a line of text, for a sign in the legend with its gaps, and beside a panel."""
+
+_SETTINGS = {
+    "font.size": _FONT_SIZE,
+    "text.parse_math": False,  # Names are text, also if they have a dollar sign.
+    "pdf.fonttype": 42,  # Publishers refuse the Type 3 fonts that are the default.
+    "svg.fonttype": "none",
+    "svg.hashsalt": MARK,
+}
+
+_TYPEFACE = r"^font\.(family|serif|sans-serif|monospace|cursive|fantasy)$"
+"""The settings of the user's style that are kept."""
+
+_LIARS_IN_FULL = 3
+"""Up to this number all liars of a choice are named, and beyond it those that join the last one."""
+
+_PANELS_IN_A_ROW = 3
+
+_DEEPEST = 3
+"""How many times the range of the bars a panel may span, to show certified bounds."""
+
+_ROOM_FOR_ARROWS = 0.175
+"""The share of its range by which a panel with arrows grows at the bottom."""
+
+
+class _Style(NamedTuple):
+    colour: str
+    marker: str
+    shift: float
+    """How far the points stand beside their number of liars, so that none hides another."""
+    reach: float | None
+    """None if lines join the points.  Named liars have no order, so there a bound is a short line
+    that reaches so far to both sides."""
+
+    def make_line(self, at: Sequence[float] = (), accuracies: Sequence[float] = ()) -> "Line2D":
+        """Return the line of the method.  A dark edge keeps the shape of a light marker clear."""
+        from matplotlib.lines import Line2D
+
+        line = Line2D(at, accuracies, color=self.colour, linewidth=1.1, marker=self.marker)
+        line.set(markersize=_MARKERS[self.marker], markeredgecolor="black", markeredgewidth=0.4)
+        line.set_linestyle("-" if self.reach is None else "none")
+        return line
+
+    def make_bound(self, at: Sequence[float], bounds: Sequence[float], linestyle: str) -> "Line2D":
+        """Return a line with hollow markers, behind any method that meets it."""
+        line = self.make_line(at, bounds)
+        line.set(linestyle=linestyle, linewidth=0.8, zorder=1.5)
+        line.set(markerfacecolor="white", markeredgecolor=self.colour, markeredgewidth=0.7)
+        if self.reach is not None and linestyle != "none":
+            sides = np.add.outer(at, [-self.reach, 0, self.reach, nan])
+            line.set(data=(sides.ravel(), np.repeat(bounds, 4)), markevery=(1, 4))
+        return line
+
+
+def draw(rows: Sequence[ExperimentRow], samples: int) -> "Figure":
+    """Draw the figure, without the global state of pyplot.
+
+    Raises:
+        ModuleNotFoundError: matplotlib is not installed.
+    """
+    try:
+        from matplotlib import patches
+        from matplotlib.figure import Figure
+    except ModuleNotFoundError as error:
+        raise ModuleNotFoundError(NEEDS_MATPLOTLIB, name=error.name) from None
+
+    attacks = list(dict.fromkeys(row.attack for row in rows))
+    methods = list(dict.fromkeys(row.title for row in rows))
+    styles = _choose_styles(methods, are_joined=_are_numbered(rows))
+    lines = ceil(len(attacks) / _PANELS_IN_A_ROW)
+    columns = ceil(len(attacks) / lines)
+    width = _WIDTH if columns > 1 else _WIDTH / 2
+    room = width / columns - _AXIS_LABELS
+    with _use_own_style():
+        figure = Figure((width, _PANEL_HEIGHT), layout="constrained")
+        # If the user saves the figure, her style's savefig.facecolor replaces its own colour.
+        paper = patches.Rectangle((0, 0), 1, 1, color="white", zorder=-1, in_layout=False)
+        figure.add_artist(paper)
+        for number, attack in enumerate(attacks):
+            axes = figure.add_subplot(lines, columns, number + 1)
+            panel = [row for row in rows if row.attack == attack]
+            places = _label_liars(axes, panel, room)
+            _draw_panel(axes, panel, samples, styles, places)
+            axes.set_title(_wrap(attack, room), fontsize=_FONT_SIZE)
+            if number % columns == 0:
+                axes.set_ylabel("accuracy in %")
+        notes = [_name_numbered_liars(rows), *state_assumptions(rows)]
+        legend_lines = _add_legend(figure, styles, notes, width)
+        label_lines = max(map(_count_label_lines, figure.axes))
+        figure.set_figheight(
+            lines * (_PANEL_HEIGHT + _LINE_HEIGHT * (label_lines - 2)) + _LINE_HEIGHT * legend_lines
+        )
+    return figure
+
+
+def _use_own_style() -> AbstractContextManager[None]:
+    from matplotlib import rcParams, style
+
+    typeface = {str(key): value for key, value in rcParams.find_all(_TYPEFACE).items()}
+    return style.context(["default", typeface, _SETTINGS])
+
+
+def _are_numbered(rows: Sequence[ExperimentRow]) -> bool:
+    """Return whether the axis has numbers of liars.  If two choices have one, it has names."""
+    return len({row.liars for row in rows}) == len({row.faulty_nodes for row in rows})
+
+
+def _name_numbered_liars(rows: Sequence[ExperimentRow]) -> str:
+    """Say which models the numbers on the axis stand for; nothing if the axis names them."""
+    if not _are_numbered(rows):
+        return ""
+    parts = []
+    before = ""
+    for number, names in sorted({(row.liars, row.faulty_nodes) for row in rows if row.liars}):
+        added = names.removesuffix(f", {before}")
+        is_short = number <= _LIARS_IN_FULL or added == names
+        parts.append(f"{counted(number, 'liar')}: {names if is_short else f'also {added}'}")
+        before = names
+    return "; ".join(parts)
+
+
+def _choose_styles(methods: Sequence[str], *, are_joined: bool) -> dict[str, _Style]:
+    markers = list(_MARKERS)
+    step = min(0.07, 0.56 / len(methods)) if are_joined else min(0.18, 0.72 / len(methods))
+    return {
+        method: _Style(
+            _COLOURS[number % len(_COLOURS)],
+            markers[number % len(markers)],
+            step * (number - (len(methods) - 1) / 2),
+            None if are_joined else step / 2,
+        )
+        for number, method in enumerate(methods)
+    }
+
+
+def _label_liars(axes: "Axes", rows: Sequence[ExperimentRow], room: float) -> dict[str, int]:
+    """Label the axis of the liars, ``room`` inches long; return each ``faulty_nodes`` -> place."""
+    places = {row.faulty_nodes: row.liars for row in sorted(rows, key=lambda row: row.liars)}
+    axes.set_xlabel("liars")
+    if _are_numbered(rows):
+        # Of many numbers, only some have room.
+        numbers = list(places.values())
+        least_gap = (numbers[-1] - numbers[0] + 1) * 1.5 * _measure(str(numbers[-1])) / room
+        ticks = numbers[:1]
+        for number in numbers[1:]:
+            if number - ticks[-1] >= least_gap:
+                ticks.append(number)
+        axes.set_xticks(ticks, list(map(str, ticks)))
+    else:
+        places = {names: place for place, names in enumerate(places)}
+        labels = [(names or "0").replace(", ", "\n") for names in places]
+        if max(map(_measure, labels)) < 0.85 * room / len(places):
+            axes.set_xticks(range(len(places)), labels)
+        else:
+            most_lines = max(1, int(room / len(places) / _LINE_HEIGHT))
+            labels = [_wrap_into(names or "0", most_lines) for names in places]
+            axes.set_xticks(range(len(places)), labels, rotation=90)
+    margin = 0.4 if _are_numbered(rows) else 0.5
+    axes.set_xlim(min(places.values()) - margin, max(places.values()) + margin)
+    return places
+
+
+def _draw_panel(
+    axes: "Axes",
+    rows: Sequence[ExperimentRow],
+    samples: int,
+    styles: dict[str, _Style],
+    places: dict[str, int],
+) -> None:
+    bottom, top = _choose_range(rows, samples)
+    margin = 0.05 * (top - bottom)
+    axes.set_ylim(bottom - margin, top + margin)
+    for method, style in styles.items():
+        points = [row for row in rows if row.title == method]
+        points.sort(key=lambda row: places[row.faulty_nodes])
+        at = [places[row.faulty_nodes] + style.shift for row in points]
+        bars = np.reshape([_compute_bar(row, samples) for row in points], (-1, 2))
+        axes.vlines(at, bars[:, 0], bars[:, 1], color=style.colour, linewidth=0.8)
+        axes.add_line(style.make_line(at, [100 * row.accuracy for row in points])).set_label(method)
+        if all(row.certified is None for row in points):
+            continue
+        bounds = [nan if row.certified is None else 100 * row.certified for row in points]
+        shown = [bound if bound >= bottom else nan for bound in bounds]
+        axes.add_line(style.make_bound(at, shown, "--"))
+        if below := [place for place, bound in zip(at, bounds, strict=True) if bound < bottom]:
+            axes.set_ylim(bottom=bottom - _ROOM_FOR_ARROWS * (top - bottom))
+            edge = [bottom - 1.3 * margin] * len(below)
+            arrows = axes.add_line(style.make_bound(below, edge, "none"))
+            arrows.set(marker=_ARROW, markersize=20, markerfacecolor=style.colour, label=_BELOW)
+            axes.add_line(style.make_bound(below, edge, "none"))
+    axes.ticklabel_format(axis="y", useOffset=False)
+    axes.grid(axis="y", color="0.9", linewidth=0.6)
+    axes.set_axisbelow(True)
+    axes.spines[["top", "right"]].set_visible(False)
+    # Ticks are made when they are first needed, in the style of that time; later ones copy these.
+    axes.yaxis.get_major_ticks()
+
+
+def _compute_bar(row: ExperimentRow, samples: int) -> tuple[float, float]:
+    low, high = interval_over_samples(row.accuracy, samples)
+    return 100 * low, 100 * high
+
+
+def _choose_range(rows: Sequence[ExperimentRow], samples: int) -> tuple[float, float]:
+    """Return the range of a panel: all bars, and the bounds that leave these enough room."""
+    bars = [_compute_bar(row, samples) for row in rows]
+    bottom = min(low for low, _ in bars)
+    top = max(high for _, high in bars)
+    deepest = top - _DEEPEST * (top - bottom)
+    bounds = [100 * row.certified for row in rows if row.certified is not None]
+    for bound in sorted(bounds, reverse=True):
+        # An arrow says that its bound is below the axis, which goes on beside the arrows.
+        if bound >= min(deepest, bottom - _ROOM_FOR_ARROWS * (top - bottom)):
+            bottom = min(bottom, bound)
+    return bottom, top
+
+
+def _add_legend(
+    figure: "Figure", styles: dict[str, _Style], notes: Sequence[str], width: float
+) -> int:
+    """Add the legend below the panels, with the ``notes`` as its title; return its lines."""
+    from matplotlib.lines import Line2D
+
+    entries = [(method, style.make_line()) for method, style in styles.items()]
+    drawn = [line for axes in figure.axes for line in axes.lines]
+    if any(line.get_linestyle() == "--" for line in drawn):
+        entries.append(("certified bound", Line2D([], [], color="0.4", linestyle="--", lw=0.8)))
+    if any(line.get_label() == _BELOW for line in drawn):
+        centred = [(x, y + 10) for x, y in _ARROW]
+        arrow = Line2D([], [], color="0.4", marker=centred, ms=8, mew=0.7, linestyle="none")
+        entries.append((_BELOW, arrow))
+    bar = Line2D([], [], color="0.4", marker="|", ms=9, mew=0.8, linestyle="none")
+    entries.append(("95 % CI over samples", bar))
+    labels = [_wrap(label, _WIDTH / 2 - _LEGEND_HANDLE - 0.1) for label, _ in entries]
+    columns = max(1, int(width / (_LEGEND_HANDLE + max(map(_measure, labels)))))
+    handles = [handle for _, handle in entries]
+    legend = figure.legend(
+        handles, labels, loc="outside lower center", ncols=columns, columnspacing=1, frameon=False
+    )
+    title = "\n".join(_wrap(note, width - 0.3) for note in notes if note)
+    legend.set_title(title)
+    legend.get_title().set_multialignment("center")
+    label_lines = ceil(sum(label.count("\n") + 1.25 for label in labels) / columns)
+    return label_lines + len(title.splitlines()) + 1
+
+
+def _count_label_lines(axes: "Axes") -> float:
+    """Return the height of a panel's title and of the labels of its liars, in lines."""
+    ticks = axes.get_xticklabels()
+    if ticks[0].get_rotation():
+        height = max(_measure(tick.get_text()) for tick in ticks) / _LINE_HEIGHT
+    else:
+        height = max(tick.get_text().count("\n") + 1 for tick in ticks)
+    return height + axes.get_title().count("\n") + 1
+
+
+def _measure(text: str) -> float:
+    """Return the width of the longest line of a text, in inches."""
+    from matplotlib.font_manager import FontProperties
+    from matplotlib.textpath import text_to_path
+
+    font = FontProperties(size=_FONT_SIZE)
+    sizes = (
+        text_to_path.get_text_width_height_descent(line, font, False) for line in text.split("\n")
+    )
+    return float(max(width for width, _, _ in sizes)) / 72
+
+
+def _wrap(text: str, room: float) -> str:
+    """Break a text into lines of at most ``room`` inches."""
+    width = _measure(text)
+    if width <= room:
+        return text
+    widths = range(ceil(len(text) * room / width), 0, -1)
+    return _wrap_until(text, widths, lambda wrapped: _measure(wrapped) <= room)
+
+
+def _wrap_into(text: str, lines: int) -> str:
+    """Break a text into at most so many ``lines``, which are as short as can be read."""
+    return _wrap_until(text, range(22, len(text)), lambda wrapped: wrapped.count("\n") < lines)
+
+
+def _wrap_until(text: str, widths: range, fits: Callable[[str], bool]) -> str:
+    return next(filter(fits, (fill(text, width, break_on_hyphens=False) for width in widths)), text)
+
+
+def rendered(figure: "Figure", ending: str) -> bytes:
+    """Return a figure as a file with one of the endings :data:`FIGURES`, without a date."""
+    metadata: dict[str, dict[str, str | None]] = {
+        ".pdf": {"CreationDate": None},
+        ".svg": {"Date": None},
+        ".png": {"Software": MARK},
+    }
+    stream = io.BytesIO()
+    with _use_own_style():
+        figure.savefig(stream, format=ending[1:], dpi=200, metadata=metadata[ending])
+    content = stream.getvalue()
+    # A command replaces a file only if it finds the mark near one of its ends.
+    if ending == ".pdf":
+        before, keyword, after = content.rpartition(b"startxref")
+        return before + f"% {MARK}\n".encode() + keyword + after
+    return content + f"<!-- {MARK} -->\n".encode() if ending == ".svg" else content

@@ -1,0 +1,180 @@
+"""The rows of an experiment as a table for the terminal, Markdown, LaTeX or a notebook.
+
+A terminal and a page have a fixed width.  There the attack and the liars' names are no columns, but
+a heading over their rows.
+"""
+
+import html
+import re
+from collections.abc import Callable, Iterator, Sequence
+from itertools import groupby
+from textwrap import wrap
+
+from tabulate import tabulate
+
+from poqi_common.output import MARK
+from poqi_common.terminal import columns, fits_screen, fitted
+from poqi_common.words import counted, listed, percent, percent_at_least
+from poqi_ensembles.experiments.latex import escape_latex
+from poqi_ensembles.experiments.rows import ExperimentRow, state_assumptions
+
+_FIGURES = "accuracy", "95 % interval", "differ", "certified", "p"
+
+_PAGE = 64
+_TITLE_ON_PAGE = 20
+"""The characters that fit across a page, and beside the figures there."""
+
+_MARKDOWN = re.compile(r"[\\`*\[\]<>|&$~]|(?<![^\W_])_|_(?![^\W_])")
+"""Characters that Markdown would interpret; an underscore inside a word is not among them."""
+
+_SETTINGS = r"""\providecommand{\toprule}{\hline}%
+\providecommand{\midrule}{\hline}%
+\providecommand{\bottomrule}{\hline}%
+\small\setlength{\tabcolsep}{3.5pt}%
+"""
+"""LaTeX with which the table fits the width of an article, and compiles without booktabs too."""
+
+
+def as_text(rows: Sequence[ExperimentRow]) -> str:
+    """Return the table for a terminal; one that is longer than a screen ends with its head too."""
+    head, *figures = _format_figures(rows)
+    widths = [max(map(len, column)) + 2 for column in zip(head, *figures, strict=True)]
+    room = columns() - sum(widths)
+    titles = [f"  {row.title}" for row in rows]
+    width = max(len(title) for title in ["method", *titles] if len(title) <= max(room, 6))
+
+    def format_line(title: str, cells: Sequence[str]) -> str:
+        return (title.ljust(width) + "".join(map(str.rjust, cells, widths))).rstrip()
+
+    lines = [format_line("method", head), "-" * (width + sum(widths))]
+    for number, (heading, places) in enumerate(_group(rows)):
+        lines += [""] * (number > 0) + [fitted(heading)]
+        for place in places:
+            if len(titles[place]) > width:
+                lines += [fitted(titles[place]), format_line("", figures[place])]
+            else:
+                lines.append(format_line(titles[place], figures[place]))
+    if not fits_screen("\n".join(lines)):
+        lines += lines[1], lines[0]
+    return "\n".join(lines)
+
+
+def escape_markdown(text: str) -> str:
+    """Return a text so that Markdown shows each of its characters."""
+    return _MARKDOWN.sub(r"\\\g<0>", text)
+
+
+def as_markdown(rows: Sequence[ExperimentRow], notes: Sequence[str]) -> str:
+    """Return the table in Markdown, with the notes as a list."""
+
+    def format_item(note: str) -> str:
+        text, *commands = note.split("\n")
+        return f"- {escape_markdown(text)}\n" + "".join(
+            f"\n    {command}\n\n" for command in commands
+        )
+
+    listed = "".join(map(format_item, notes))
+    return f"{_table(rows, 'pipe', escape_markdown)}\n\n{listed}\n<!-- {MARK} -->\n"
+
+
+def as_latex(rows: Sequence[ExperimentRow], notes: Sequence[str], warnings: list[str]) -> str:
+    """Return a ``tabular`` to be input into a paper, with the notes for its caption as comments.
+
+    What pdflatex cannot print is added to ``warnings``.
+    """
+    unknown: set[str] = set()
+    table = "\n".join(_list_latex_lines(rows, lambda text: escape_latex(text, unknown)))
+    if unknown:
+        warnings.append(
+            f"pdflatex cannot print {listed(sorted(unknown))}, and will print code points; "
+            "choose other titles, or use XeLaTeX or LuaLaTeX with a font that has them"
+        )
+    comments = [f"{MARK}."]
+    for text, *commands in (note.split("\n") for note in notes):
+        comments += [escape_latex(text, set()), *commands]
+    head = "".join(f"% {comment}\n" for comment in comments)
+    return f"{head}\\begingroup\n{_SETTINGS}{table}%\n\\endgroup\n"
+
+
+def _list_latex_lines(
+    rows: Sequence[ExperimentRow], escaped: Callable[[str], str]
+) -> Iterator[str]:
+    head, *figures = _format_figures(rows)
+
+    def format_line(*cells: str) -> str:
+        return " & ".join(map(escaped, cells)) + r" \\"
+
+    def span(text: str, form: str) -> Iterator[str]:
+        for line in wrap(text, _PAGE, break_on_hyphens=False):
+            yield rf"\multicolumn{{{1 + len(head)}}}{{@{{}}l@{{}}}}{{{form}{escaped(line)}}} \\"
+
+    yield rf"\begin{{tabular}}{{@{{}}l{'r' * len(head)}@{{}}}}"
+    yield r"\toprule"
+    yield format_line("method", *head)
+    for heading, places in _group(rows):
+        yield r"\midrule"
+        yield from span(heading, r"\itshape ")
+        for place in places:
+            title = rows[place].title
+            if len(title) > _TITLE_ON_PAGE:
+                yield from span(title, "")
+                title = ""
+            yield format_line(title, *figures[place])
+    yield r"\bottomrule"
+    for sentence in state_assumptions(rows):  # The comments with the notes are not printed.
+        yield from span(sentence, r"\footnotesize ")
+    yield r"\end{tabular}"
+
+
+def as_html(rows: Sequence[ExperimentRow], notes: Sequence[str]) -> str:
+    """Return the table and the notes for a notebook, which must not look for formulas in them."""
+    text = " ".join(
+        re.sub("\n *(.*)", r" <code>\1</code><br>", html.escape(note)) for note in notes
+    )
+    return f'<div class="tex2jax_ignore mathjax_ignore">{_table(rows, "html")}<p>{text}</p></div>'
+
+
+def _table(rows: Sequence[ExperimentRow], form: str, escaped: Callable[[str], str] = str) -> str:
+    """Return the table with a column for the attack, and one for the liars."""
+    head, *figures = _format_figures(rows)
+    lines = [["attack", "liars", "method", *head]]
+    for row, cells in zip(rows, figures, strict=True):
+        liars = f"{row.liars}: {row.faulty_nodes}" if row.liars else "0"
+        lines.append([row.attack, liars, row.title, *cells])
+    alignment = ["left"] * 3 + ["right"] * len(head)
+    head, *lines = [list(map(escaped, line)) for line in lines]
+    return str(tabulate(lines, head, form, disable_numparse=True, colalign=alignment))
+
+
+def _group(rows: Sequence[ExperimentRow]) -> Iterator[tuple[str, Iterator[int]]]:
+    """Yield a heading for each attack and choice of liars, with the places of its rows."""
+
+    def name(place: int) -> str:
+        row = rows[place]
+        liars = f"{counted(row.liars, 'liar')}: {row.faulty_nodes}" if row.liars else "no liars"
+        return f"{row.attack}, {liars}"
+
+    return groupby(range(len(rows)), name)
+
+
+def _format_figures(rows: Sequence[ExperimentRow]) -> list[list[str]]:
+    """Return the heads of the columns with figures, and then the cells of each row."""
+    has_seeds = any(row.varies == "seeds" for row in rows)
+    cells = (
+        [
+            percent(row.accuracy, 2),
+            f"{100 * row.low:.2f}–{100 * row.high:.2f}",
+            percent(row.differ, 2),
+            "" if row.certified is None else percent_at_least(row.certified, 2),
+            _p_value(row.p_value),
+            *[row.varies] * has_seeds,
+        ]
+        for row in rows
+    )
+    return [[*_FIGURES, *["varies"] * has_seeds], *cells]
+
+
+def _p_value(p_value: float | None) -> str:
+    if p_value is None:
+        return ""
+    return "<0.001" if p_value < 0.001 else f"{p_value:.3f}"

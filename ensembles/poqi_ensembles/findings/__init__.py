@@ -1,0 +1,1 @@
+"""What a vote found beside its answers, such as blocs and suspects, and how it is printed."""

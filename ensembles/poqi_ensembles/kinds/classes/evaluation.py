@@ -1,0 +1,200 @@
+"""Evaluate a vote: count or simulate it, and add its accuracy beside the baselines."""
+
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
+from time import perf_counter
+from typing import NamedTuple, TypeAlias
+
+import numpy as np
+
+from poqi_core.protocols.rules import most_faults
+from poqi_ensembles.agreement.result import Agreement
+from poqi_ensembles.agreement.vote import simulate, vote_on
+from poqi_ensembles.findings.findings import VoteFindings
+from poqi_ensembles.kinds.outputs import LoadedAnswers
+from poqi_runner.arrays import row_slices
+from poqi_runner.simulation.attacks import ATTACKS
+from poqi_runner.simulation.roles import Roles
+from poqi_runner.simulation.sample_log import SampleLog
+from poqi_runner.votes import NodeAnswers
+from poqi_runner.voting.accuracy import METHODS, LabelsOfNodes, accuracy_of, accuracy_of_models
+from poqi_runner.voting.baselines import Baselines, received
+from poqi_runner.voting.decisions import UNDECIDED, Decisions, Gate, decide, without_unanswered
+from poqi_runner.voting.rules import Rules
+from poqi_runner.voting.tally import Integers, find_unanswered
+from poqi_runner.voting.weights import Floats
+
+_BASELINES = METHODS[:-1]
+
+
+class SimulatedLabels(NamedTuple):
+    """A simulated vote beside the baselines.
+
+    Attributes:
+        decided: the labels of each of :data:`.METHODS`; shape (methods, honest nodes, samples).
+        seconds: the time of the vote, without that of the baselines.
+        log: the further figures of each sample, if they were asked for and the protocol has views.
+    """
+
+    agreement: Agreement
+    decided: Integers
+    seconds: float
+    log: SampleLog | None = None
+
+
+KeepsSamples: TypeAlias = Callable[[SimulatedLabels], object]
+"""A function that gets the labels and figures of each sample, of which a result has only sums."""
+
+
+def needs_no_messages(rules: Rules, nodes: int) -> bool:
+    """Return whether a count of the votes may stand in for a simulation, which is far slower."""
+    return (
+        not (rules.changes or rules.faulty or rules.crashed or rules.simulate)
+        and rules.readings.outcome == "plurality"
+        and rules.network == Rules().network
+        and (rules.faults or 0) <= most_faults(nodes)
+    )
+
+
+def evaluate_by_counting(reading: LoadedAnswers, rules: Rules) -> Agreement:
+    """Count the votes, in time that grows with them, and add the accuracy.
+
+    Raises:
+        ValueError: the rules do not fit the models.
+    """
+    began, answers = perf_counter(), reading.answers
+    agreement = vote_on(answers, rules)
+    seconds = perf_counter() - began
+    wanted, of_models = _standards(reading, rules.roles(len(reading.sources)))
+    decided = label_by_counting(reading, agreement, of_models)
+    by_nodes = None if reading.truth is None else _label_as_nodes(answers, rules, agreement)
+    accuracy = accuracy_of(decided, wanted, [*agreement.histories], of_models, seconds, by_nodes)
+    return replace(agreement, accuracy=accuracy)
+
+
+def _label_as_nodes(answers: NodeAnswers, rules: Rules, vote: VoteFindings) -> LabelsOfNodes | None:
+    """Return the labels of nodes, who sign only votes; None if ``vote`` has used no more."""
+    if rules.known is not None:
+        lacking = "known labels"
+    elif rules.weights is not None:
+        lacking = "weights"
+    elif answers.scores is not None:
+        lacking = "scores"
+    else:
+        return None
+    if vote.run is not None:  # The rules are edited, so nodes have run already.
+        labels = without_unanswered(Decisions(*vote.run.agreed), answers.votes).labels
+    else:
+        plain = rules._replace(weights=None, known=None)
+        labels = vote_on(answers._replace(scores=None), plain).labels
+    return LabelsOfNodes(labels, lacking)
+
+
+def label_by_counting(reading: LoadedAnswers, vote: VoteFindings, of_models: Floats) -> Integers:
+    """Return the labels of each of :data:`.METHODS` in a counted vote; shape (methods, 1, samples).
+
+    ``of_models`` has the accuracy of each model, for the weighted average.
+    """
+    decided = np.tile(vote.labels, (len(METHODS), 1, 1))
+    if reading.truth is not None:  # Without it, nothing is reported of the baselines.
+        decided[:-1, 0] = _baselines(reading.answers, np.nan_to_num(of_models), vote.faults)
+    decided[:-1, :, find_unanswered(reading.answers.votes)] = UNDECIDED
+    return decided
+
+
+def evaluate_by_simulation(
+    reading: LoadedAnswers,
+    rules: Rules,
+    progress: Callable[[int], object] = lambda done: None,
+    keep: KeepsSamples | None = None,
+) -> Agreement:
+    """Simulate all messages, and add the accuracy; ``progress`` gets the finished samples.
+
+    Raises:
+        ValueError: the rules do not fit the models, or the scores would need too much memory.
+    """
+    rules.check(len(reading.sources))
+    wanted, of_models = _standards(reading, rules.roles(len(reading.sources)))
+    labels = label_by_simulation(reading, rules, of_models, progress, has_log=keep is not None)
+    if keep is not None:
+        keep(labels)
+    agreement, decided, seconds, _ = labels
+    accuracy = accuracy_of(decided, wanted, [*agreement.histories], of_models, seconds)
+    return replace(agreement, accuracy=accuracy)
+
+
+def label_by_simulation(
+    reading: LoadedAnswers,
+    rules: Rules,
+    of_models: Floats,
+    progress: Callable[[int], object],
+    *,
+    has_log: bool = False,
+) -> SimulatedLabels:
+    """Simulate all messages; ``of_models`` has each model's accuracy.
+
+    For the baselines, each honest node aggregates what it has received.
+
+    Raises:
+        ValueError: the rules do not fit the models, or the scores would need too much memory.
+    """
+    nodes, scores = len(reading.sources), reading.scores()
+    rules.check(nodes)
+    are_votes = reading.answers.scores is None
+    roles = rules.roles(nodes)
+    running, honest = roles.running, roles.honest
+    baselines = Baselines(np.nan_to_num(of_models[running]), rules.config(nodes).faults, are_votes)
+    rows_of_liars = [running.index(node) for node in roles.liars]
+    deceives = rules.attack and ATTACKS[rules.attack].deceives
+    decided = np.empty((len(METHODS), len(honest), reading.samples), dtype=np.int64)
+    aggregating = 0.0
+
+    def aggregate(here: "slice[int, int, None]", lies: Floats) -> None:
+        nonlocal aggregating
+        started, own = perf_counter(), scores.vectors[running, here].astype(np.float64, copy=False)
+        if not deceives:  # All nodes have received the same outputs.
+            decided[:-1, :, here] = baselines.aggregate(_BASELINES, own)[:, np.newaxis]
+        for row, node in enumerate(honest if deceives else ()):
+            if row and np.array_equal(lies[:, node], lies[:, honest[row - 1]]):
+                decided[:-1, row, here] = decided[:-1, row - 1, here]  # It was told the same.
+            else:
+                seen = received(own, lies, rows_of_liars, node)
+                decided[:-1, row, here] = baselines.aggregate(_BASELINES, seen)
+        aggregating += perf_counter() - started
+
+    has_views = not rules.config(nodes).uses_evidence
+    log = SampleLog(nodes, reading.samples) if has_log and has_views else None
+    began = perf_counter()
+    agreement = simulate(reading.answers, scores, rules, aggregate, progress, log)
+    seconds = perf_counter() - began - aggregating
+    assert agreement.run is not None
+    decided[-1] = agreement.run.labels
+    decided[..., find_unanswered(reading.answers.votes)] = UNDECIDED
+    return SimulatedLabels(agreement, scores.classes_at(decided), seconds, log)
+
+
+def _standards(reading: LoadedAnswers, roles: Roles) -> tuple[Integers, Floats]:
+    """Return the true labels or else the majority's, and each model's accuracy."""
+    votes = reading.answers.votes
+    truth = reading.truth
+    wanted = decide(votes, Gate(0), independent=True).labels if truth is None else truth.values
+    measure = partial(accuracy_of_models, wanted=wanted, is_truth=truth is not None)
+    if reading.answers.unsent is None:
+        return wanted, measure(votes)
+    # Gaps count by how full a table is, so the crashed models are measured apart.
+    of_models = np.empty(roles.nodes)
+    of_models[roles.running] = measure(reading.answers.labels[roles.running])
+    of_models[[*roles.crashed]] = measure(reading.answers.unsent)
+    return wanted, of_models
+
+
+def _baselines(answers: NodeAnswers, weights: Floats, faults: int | None) -> Integers:
+    """Return the labels of the simpler rules, in the order of :data:`.METHODS`."""
+    if answers.scores is None:
+        return Baselines(weights, faults, are_votes=True).aggregate_votes(_BASELINES, answers.votes)
+    nodes, samples = answers.votes.shape[:2]
+    baselines = Baselines(weights, most_faults(nodes) if faults is None else faults, False)
+    pieces = row_slices(samples, answers.scores(slice(0, 1)).size // 8)
+    scores = (answers.scores(here).astype(np.float64) for here in pieces)
+    return np.hstack([baselines.aggregate(_BASELINES, piece) for piece in scores])

@@ -1,0 +1,227 @@
+"""One model while it answers the inputs, whichever way it is asked.
+
+Chat models get a request for each input (:mod:`.chatting`), and all others are called on batches
+(:mod:`.calling`).
+"""
+
+import sys
+from abc import ABC, abstractmethod
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import redirect_stdout
+from pathlib import Path
+from time import perf_counter
+from typing import NamedTuple, cast
+
+from poqi_common.words import counted
+from poqi_ensembles.models.asking.checks import Outlook, outlook_of
+from poqi_ensembles.models.asking.input_warnings import list_usual_parts, warn_of_left_out
+from poqi_ensembles.models.asking.pending import CHECKED, PendingInputs
+from poqi_ensembles.models.cache.authors import AuthorCount
+from poqi_ensembles.models.cache.outputs import CachedAnswers, ScoreRow
+from poqi_ensembles.models.functions import FreshImport
+from poqi_ensembles.models.inputs.input_set import InputSet
+from poqi_ensembles.models.model import Features, ModelLoadError, RunOptions, UnansweredError
+from poqi_ensembles.models.options import unused_options
+from poqi_runner.arrays import AnyArray
+
+_SAVE_SECONDS, _SAVE_SHARE = 2.0, 0.02
+"""Answers are saved every ``_SAVE_SECONDS``, unless that takes more than a share of the time."""
+
+
+class Job(NamedTuple):
+    """How models are asked; see :func:`ask`.
+
+    Attributes:
+        has_classes: False if the answers are not classes as they stand, but numbers, for example.
+        labels: the true labels, if they come from elsewhere than the inputs.
+        own_files: what the run reads or writes itself, such as the inputs; none of it is weights.
+        paper_steps: for a data set of the paper, the ``--prepare`` of ``poqi paper outputs``.
+    """
+
+    options: RunOptions
+    cache: Path
+    batch_size: int | None = None
+    fresh: bool = False
+    has_classes: bool = True
+    labels: Sequence[str] | None = None
+    own_files: Sequence[Path] = ()
+    paper_steps: str = ""
+
+
+class ModelProgress(NamedTuple):
+    """What became of one model.
+
+    Attributes:
+        cached: the number of inputs whose answers were in the cache.
+        change: why the answers in the cache did not count; "" if they did, or there were none.
+        preparation: how its inputs were prepared, if PoQI has done that.
+        warnings: for how many inputs it has no answer and why, for example.
+    """
+
+    name: str
+    arrays: Mapping[str, AnyArray]
+    cached: int
+    unanswered: int
+    change: str
+    preparation: str
+    warnings: Sequence[str]
+    was_loaded: bool
+
+
+class AnsweringModel(ABC):
+    """One model with its cache.  The public methods are the steps of a run, in their order."""
+
+    def __init__(self, name: str, given: object, job: Job, file: CachedAnswers) -> None:
+        self._name, self._given, self._job, self._file = name, given, job, file
+        if job.fresh:
+            file.forget()
+        self._pending = PendingInputs(InputSet([], []), (), file.answers)
+        self._authors = AuthorCount(file)
+        self._save_due = 0.0
+
+    def features(self) -> Features:
+        """Return the columns that the model takes, apart from those that a prompt names."""
+        return Features()
+
+    def take(self, inputs: InputSet) -> None:
+        """Receive the inputs."""
+        self._pending = PendingInputs(inputs, self._keys_for(inputs), self._file.answers)
+
+    def outlook(self) -> Outlook:
+        """Check the model if it must be asked, and say what it will answer."""
+        if self._must_be_asked():
+            known = outlook_of(self._name, self._given, self._pending.inputs, self._job.options)
+            if known.kind:
+                return known
+        if not self._is_cache_trusted():
+            return Outlook()
+        named = (said.classes for said in self._file.answers.values() if isinstance(said, ScoreRow))
+        kind = str(self._file.about.get("kind", ""))
+        return Outlook(kind, next(named, ()) if kind else ())
+
+    def greet(self) -> None:  # noqa: B027
+        """Find a mistake that only a first answer shows, before any other model runs."""
+
+    def run(self, imported: FreshImport | None) -> ModelProgress:
+        """Ask about the inputs that have no answer yet, and save all answers."""
+        file, self._save_due = self._file, perf_counter() + _SAVE_SECONDS
+        try:
+            # What a model prints must not get into a report.
+            with redirect_stdout(sys.stderr):
+                self._bring_up_to_date(imported)
+        except BaseException as error:
+            if file.answers and self._is_cache_trusted():
+                self._save()
+            if isinstance(error, UnansweredError):
+                message = f"{error}; the same command continues where it stopped"
+                raise ModelLoadError(message) from None
+            raise
+        arrays = self._save()
+        preparation = str(file.about.get("preparation", ""))
+        missing = self._pending.unanswered()
+        warnings = self._warnings_about(missing, preparation)
+        return ModelProgress(
+            self._name,
+            arrays,
+            self._pending.cached,
+            len(missing),
+            file.change,
+            preparation,
+            warnings,
+            self._was_loaded(),
+        )
+
+    @abstractmethod
+    def _keys_for(self, inputs: InputSet) -> Sequence[bytes]:
+        """Return the key under which the cache has the answer to each input."""
+
+    @abstractmethod
+    def _ask_about_waiting(self) -> bool:
+        """Ask about the inputs that lack an answer; return False as soon as it is replaced."""
+
+    @abstractmethod
+    def _ask_again(self, positions: Sequence[int]) -> object:
+        """Ask about inputs that have an answer, and leave the cache as it is."""
+
+    @abstractmethod
+    def _was_loaded(self) -> bool:
+        """Return whether the model has taken memory that should be freed."""
+
+    def _must_be_asked(self) -> bool:
+        return self._pending.cached < len(self._pending.inputs)
+
+    def _is_cache_trusted(self) -> bool:
+        return True
+
+    def _bring_up_to_date(self, imported: FreshImport | None) -> None:
+        if not self._ask_about_waiting():
+            self._file.switch_to(self._authors.last_rival)
+            self._begin_again(self._authors.foreign[0])
+            self._ask_about_waiting()
+
+    def _begin_again(self, reason: str) -> None:
+        self._file.change = reason
+        self._pending.begin_again()
+        self._authors.begin_again()
+
+    def _is_replaced(self) -> bool:
+        """Return whether only another model answers, which has given no cached answer.
+
+        Raises:
+            ModelLoadError: it has taken over during this run.
+        """
+        authors = self._authors
+        if authors.foreign and not authors.own:
+            # One reply can come from a gateway's fallback, and must not cost all paid answers.
+            self._ask_again(self._pending.to_check())
+            return not authors.own
+        if len(authors.foreign) >= CHECKED:
+            raise ModelLoadError(
+                f"{self._name}: {authors.foreign[0]} since the middle of the run; the same "
+                "command continues if the first is back, and otherwise begins again"
+            )
+        return False
+
+    def _warnings_about(self, missing: Mapping[int, str], preparation: str) -> list[str]:
+        name, inputs = self._name, self._pending.inputs
+        warnings = []
+        if missing:
+            first = min(self._pending.failures.keys() & missing.keys() or missing)
+            reason = " ".join(missing[first].split())[:400] or self._why_abstaining(first)
+            example = f", such as {inputs.names[first]}: {reason}" if reason else ""
+            warnings.append(
+                f"{name} has no answer for {len(missing):,} of "
+                f"{counted(len(inputs), 'input')}{example}"
+            )
+        saved = cast("list[str]", self._file.about.get("warnings", []))
+        warnings += [f"{name}: {warning}" for warning in saved]
+        warnings += (f"{name} {warning}" for warning in self._warn_of_inputs())
+        warnings += unused_options(name, self._given, self._job.options, preparation, inputs)
+        return warnings
+
+    def _warn_of_inputs(self) -> Iterator[str]:
+        """Yield in what the model has got its inputs otherwise than the user may think."""
+        inputs = self._pending.inputs
+        yield from warn_of_left_out(
+            inputs, [part.text for part in list_usual_parts(inputs, Features())]
+        )
+
+    def _why_abstaining(self, position: int) -> str:
+        """Say why an input on which the model has not failed has no answer; "" if unknown."""
+        return ""
+
+    def _note_warnings(self, warnings: Sequence[str]) -> None:
+        """Keep warnings with the answers, so that a run from the cache repeats them."""
+        about = self._file.about
+        if joined := {*cast("list[str]", about.get("warnings", [])), *warnings}:
+            about["warnings"] = [*sorted(joined)]
+
+    def _save_if_due(self) -> None:
+        if (began := perf_counter()) > self._save_due:
+            self._save()
+            now = perf_counter()
+            self._save_due = now + max(_SAVE_SECONDS, (now - began) / _SAVE_SHARE)
+
+    def _save(self) -> Mapping[str, AnyArray]:
+        self._file.about["classes"] = [*self._job.options.classes]
+        return self._file.save(self._pending.inputs, self._pending.keys)

@@ -1,0 +1,285 @@
+"""What a model reads while it is loaded or called: files, and variables of the environment.
+
+A *stamp* says whether a file is still the same: its size, its times of change, and its SHA-256.
+Of a variable only a digest is kept, as it may be a key.
+"""
+
+import hashlib
+import os
+import re
+import site
+import sys
+import sysconfig
+from collections.abc import Iterable, Iterator, Mapping
+from contextlib import contextmanager, suppress
+from functools import cache
+from importlib.util import source_from_cache
+from itertools import islice, product
+from pathlib import Path
+from stat import S_ISDIR, S_ISREG
+from types import FrameType
+
+from poqi_runner.provenance import Json, Note, digest
+
+_HASHED = 1 << 28
+"""Size in bytes up to which a file whose times differ is compared by its content."""
+
+_ALL = "*"
+"""Key for the names of all variables, for a model that has gone through the whole environment."""
+
+_OF_THE_SESSION = re.compile(
+    r"_|PWD|OLDPWD|SHLVL|COLUMNS|LINES|DISPLAY|WINDOWID|STY|GPG_TTY|PYTEST_CURRENT_TEST"
+    r"|(I?TERM|COLORTERM|TMUX|SSH_|XDG_SESSION|DBUS_|GNOME_TERMINAL|KONSOLE_|VSCODE_|WT_|JPY_).*"
+)
+"""Pattern for the variables that differ from one terminal to the next, and so do not count."""
+
+_WRITES = os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_APPEND
+
+_DEVICES = ("/dev/", "/proc/", "/sys/")
+
+_STANDARD = (sysconfig.get_path("stdlib"), "<frozen")
+
+_CALLING_CODE = re.compile(
+    r"\b(poqi_(ensembles|runner)[/\\]models[/\\].+|poqi_cluster[/\\]language_model)\.py$"
+)
+"""Pattern for PoQI's own code that calls models.  A model can import it, but is not made of it.
+
+Stored notes can name the former place of that code, ``poqi_runner``.
+"""
+
+
+class Reads:
+    """What one model has read.
+
+    Attributes:
+        files: absolute path -> the file's size and times when it was first opened.
+        written: the paths of the files that the model has written, which do not count.
+        variables: the names of the variables, whether they are set or not.
+    """
+
+    def __init__(self) -> None:
+        self.files: dict[str, list[Json] | None] = {}
+        self.written: set[str] = set()
+        self.variables: set[str] = set()
+        self._read_back: set[str] = set()
+
+    def opened(self, path: Path, *, is_written: bool) -> None:
+        """Note a file that the model opens."""
+        if is_written:
+            self.written.add(str(path.absolute()))
+        else:
+            self.add_file(path)
+            self._read_back |= self.written & {str(path.absolute())}
+
+    def loaded(self) -> None:
+        """Let the files count that the model has written and then read, such as a download."""
+        for path in filter(os.path.exists, self._read_back & self.written):
+            self.written.remove(path)
+            self.files[path] = _status(Path(path))
+        self._read_back.clear()
+
+    def add_file(self, file: str | os.PathLike[str]) -> None:
+        """Note a file or a folder's listing.  One that is missing counts, as it may appear."""
+        path = str(Path(file).absolute())
+        if path.endswith(".pyc"):
+            with suppress(ValueError):
+                path = source_from_cache(path)
+        is_python = path.startswith(_STANDARD) and not is_installed(path)
+        is_device = path.startswith(_DEVICES) and not path.startswith("/dev/shm/")
+        if path not in self.files and not is_device and not is_python:
+            self.files[path] = _status(Path(path))
+
+    def update(self, other: "Reads") -> None:
+        """Add what another model has read."""
+        self.files = other.files | self.files
+        self.written |= other.written
+        self.variables |= other.variables
+
+    @contextmanager
+    def watching(self) -> Iterator[None]:
+        """Note what is read in a ``with`` block, by any thread."""
+        _install_hooks()
+        _watchers.append(self)
+        try:
+            yield
+        finally:
+            _watchers.remove(self)
+
+
+class Dependencies:
+    """Stamps of the files and digests of the variables that a model's answers depend on."""
+
+    def __init__(self, environment: Mapping[str, str]) -> None:
+        """Begin with none; ``environment`` is that from before any model was loaded."""
+        self._environment = environment
+        self.files: Note = {}
+        self.variables: Note = {}
+
+    def change_since(self, note: Note) -> str:
+        """Name something that has changed since a note was written; "" if nothing has."""
+        files, variables = note.get("files"), note.get("variables", {})
+        if not isinstance(files, dict) or not isinstance(variables, dict):
+            return "the model"
+        for name, digests in sorted(variables.items(), reverse=True):
+            if not isinstance(digests, list) or _digest_of(name, self._environment) not in digests:
+                return "the environment" if name == _ALL else f"the variable {name}"
+        counted = (name for name in files if not _CALLING_CODE.search(name))
+        changed = next((name for name in counted if not _is_same(Path(name), files[name])), "")
+        if not changed:
+            self.files |= files
+            self.variables |= variables
+        return changed
+
+    def add(self, reads: Reads) -> None:
+        """Depend on what a model has read."""
+        # In a copy of the user's folder, the copied files must count and not the originals.
+        here = f"{Path.cwd()}{os.sep}"
+        for path, status in [*reads.files.items()]:
+            name = path.removeprefix(here)
+            if path in reads.written:
+                self.files.pop(name, None)
+            elif name not in self.files:
+                self.files[name] = _stamp(Path(path), status)
+        now = dict(os.environ) if reads.variables - self.variables.keys() else {}
+        for name in [*reads.variables, *(now if _ALL in reads.variables else ())]:
+            # A model that sets a variable itself finds it set in a second run of this process.
+            if name not in self.variables and not _OF_THE_SESSION.fullmatch(name):
+                self.variables[name] = [
+                    *sorted({_digest_of(name, self._environment), _digest_of(name, now)})
+                ]
+
+
+def _digest_of(name: str, environment: Mapping[str, str]) -> str:
+    value: object = environment.get(name)
+    if name == _ALL:
+        value = sorted(own for own in environment if not _OF_THE_SESSION.fullmatch(own))
+    return "" if value is None else hashlib.sha256(ascii((name, value)).encode()).hexdigest()[:16]
+
+
+def _status(path: Path) -> list[Json] | None:
+    """Return a file's size and times of change; None if it is missing, or not a regular file."""
+    with suppress(OSError, ValueError):
+        status = path.stat()
+        if S_ISDIR(status.st_mode):
+            return []
+        if S_ISREG(status.st_mode):
+            return [status.st_size, status.st_mtime_ns, status.st_ctime_ns]
+    return None
+
+
+def _stamp(path: Path, status: list[Json] | None) -> Json:
+    """Complete the ``status`` that a file had when it was read; a folder has a digest of names."""
+    with suppress(OSError):
+        if status == []:
+            names = sorted(name.name for name in path.iterdir() if name.name != "__pycache__")
+            return hashlib.sha256(ascii(names).encode()).hexdigest()
+        if status and not is_installed(path) and path.stat().st_size <= _HASHED:
+            content = digest(path)
+            return [*status, content] if _status(path) == status else status
+    return status
+
+
+def _is_same(path: Path, stamp: Json) -> bool:
+    status = _status(path)
+    if not status or not isinstance(stamp, list):
+        return _stamp(path, status) == stamp
+    if status[: len(stamp)] == stamp[:3]:  # Release 0.4.0 has only the first two numbers.
+        return True
+    with suppress(OSError):
+        return bool(stamp[3:]) and status[0] == stamp[0] and digest(path) == stamp[3]
+    return False
+
+
+def is_installed(path: str | Path) -> bool:
+    """Return whether a file belongs to an installed package."""
+    text = str(path)
+    return "site-packages" in text or text.startswith(_site_folders())
+
+
+def is_users(path: str | Path) -> bool:
+    """Return whether a file belongs neither to Python nor to an installed package."""
+    return not is_installed(path) and not str(path).startswith(_STANDARD)
+
+
+@cache
+def _site_folders() -> tuple[str, ...]:
+    # On Windows, the list also has the folder of the whole environment.
+    return tuple(folder for folder in site.getsitepackages() if folder.endswith("-packages"))
+
+
+_watchers: list[Reads] = []
+
+
+def _frames() -> Iterator[FrameType]:
+    """Yield the callers of a hook, the nearest first."""
+    frame: FrameType | None = sys._getframe(1)
+    while frame is not None:
+        if frame.f_code.co_filename != __file__:
+            yield frame
+        frame = frame.f_back
+
+
+def _is_on_purpose() -> bool:
+    """Return False if Python imports, or a library looks around while it is imported."""
+    for frame in _frames():
+        file = frame.f_code.co_filename
+        if "importlib" in file or frame.f_code.co_name == "<module>":
+            return is_users(file)
+        if frame.f_globals.get("__name__", "").startswith("poqi_ensembles.models"):
+            break
+    return True
+
+
+def _note_variables(names: Iterable[str]) -> None:
+    for reads in [*_watchers]:
+        reads.variables.update(names)
+
+
+def _note_event(event: str, arguments: tuple[object, ...]) -> None:
+    """Note a file that Python opens, a folder that it lists, or a program that it starts."""
+    if not _watchers:
+        return
+    files: Iterable[object] = ()
+    if event in ("open", "sqlite3.connect"):
+        # Warnings and tracebacks read the source of whoever has called the model.
+        is_quoted = any(
+            frame.f_code.co_filename.endswith("tokenize.py") for frame in islice(_frames(), 1)
+        )
+        files = () if is_quoted else arguments[:1]
+    elif event in ("os.listdir", "os.scandir") and _is_on_purpose():
+        files = [arguments[0] or "."]
+    elif event == "subprocess.Popen" and isinstance(arguments[1], list | tuple):
+        caller = next(f for f in _frames() if not f.f_code.co_filename.endswith("subprocess.py"))
+        if is_users(caller.f_code.co_filename):  # The program can read any variable.
+            _note_variables([_ALL])
+            files = [word for word in arguments[1] if _status(Path(os.fsdecode(word)))]
+    is_written = event == "open" and isinstance(arguments[2], int) and arguments[2] & _WRITES
+    paths = [Path(os.fsdecode(f)) for f in files if isinstance(f, str | bytes | os.PathLike)]
+    for path, reads in product(paths, _watchers):
+        if event == "open" or _status(path) is not None:
+            reads.opened(path, is_written=bool(is_written))
+
+
+@cache
+def _install_hooks() -> None:
+    """Let Python report what is read; once, because an audit hook cannot be removed."""
+    kind = type(os.environ)
+    get, names = kind.__getitem__, kind.__iter__
+
+    def watched_get(environment: "os._Environ[str]", name: str) -> str:
+        # items() comes here for each variable, but watched_names has judged that.
+        if _watchers and sys._getframe(1).f_code.co_name not in ("__iter__", "copy"):
+            _note_variables([os.fsdecode(name)])
+        return get(environment, name)
+
+    def watched_names(environment: "os._Environ[str]") -> Iterator[str]:
+        if _watchers and _is_on_purpose():
+            files = (frame.f_code.co_filename for frame in _frames())
+            caller = next((file for file in files if not file.startswith("<frozen")), "")
+            if not caller.endswith(f"urllib{os.sep}request.py"):  # It only looks for proxies.
+                _note_variables([_ALL])
+        return names(environment)
+
+    # Reading a variable has no audit event.
+    kind.__getitem__, kind.__iter__ = watched_get, watched_names  # type: ignore[method-assign]
+    sys.addaudithook(_note_event)

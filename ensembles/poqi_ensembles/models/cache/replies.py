@@ -1,0 +1,331 @@
+"""The cache of a chat model, in which each reply is stored under the request that was sent.
+
+All replies of one model, at one address and with the same options, are in a hidden log that only
+grows.  Each line is a JSON object with:
+
+- ``voter``: the name under which the model was asked;
+- ``alias``: that voter's alias, or ""; it also holds for the voter's lines above that have none;
+- ``about``: the model that the replies name, and warnings;
+- ``replies``: the hash of each prompt as it was sent, in hex -> the reply;
+- ``by_input``: true if the keys are those of :func:`_former_key` instead;
+- ``fresh``: true if the lines above with this alias no longer count.
+
+The outputs file is written from the log, and has the replies of the last run only.
+"""
+
+import hashlib
+import json
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
+from copy import deepcopy
+from dataclasses import replace
+from pathlib import Path
+from typing import NamedTuple, cast
+from zipfile import BadZipFile
+
+import numpy as np
+
+from poqi_core.version import format_fields
+from poqi_ensembles.formats.table import cleaned
+from poqi_ensembles.models.cache.authors import AUTHORS, rival_of
+from poqi_ensembles.models.cache.outputs import (
+    REQUESTS,
+    UNANSWERED,
+    CachedAnswers,
+    Said,
+    about_in,
+    answers_in,
+    earlier_file,
+    keys_in,
+    note_in,
+    read_outputs,
+)
+from poqi_ensembles.models.cache.reads import Dependencies
+from poqi_ensembles.models.inputs.hashes import hash_of
+from poqi_ensembles.models.inputs.input_set import InputSet
+from poqi_ensembles.models.inputs.prompts import filled
+from poqi_ensembles.models.model import Author
+from poqi_ensembles.models.names import address_of, alias_of, answering_part, form_of
+from poqi_ensembles.models.tabular.rows import HASH_BYTES
+from poqi_runner.arrays import AnyArray
+from poqi_runner.errors import DataError, naming_errors, writing
+from poqi_runner.provenance import FORMAT, Note, check_format
+
+_LOGGED = (AUTHORS, "served_as", "warnings")
+"""Keys in the note about a model that stay true from run to run."""
+
+_ZERO = ("0", "0.0")
+
+
+class _Entry(NamedTuple):
+    """One line of the log.  The ``alias`` is None if it is unknown; release 0.7 has noted none."""
+
+    voter: str
+    alias: str | None
+    about: Note
+    replies: Mapping[bytes, Said]
+    by_input: bool = False
+    fresh: bool = False
+
+
+class CachedReplies(CachedAnswers):
+    """Replies of one chat model.  The keys of its ``answers`` are the hashes of prompts."""
+
+    def __init__(
+        self, path: Path, identity: Note, prompt: str, system: str, classes: Sequence[str]
+    ) -> None:
+        """Read all that the model ``identity`` has replied, to these prompts or to others.
+
+        Raises:
+            DataError: a file cannot be read, or must not be replaced.
+        """
+        self._model, self._prompt, self._system = identity, prompt, system
+        self._alias = alias_of(str(identity["name"]))
+        self._log = _log_of(path.parent, identity)
+        self._entries: list[_Entry] = []
+        self._logged: set[bytes] = set()
+        self._logged_about: Note = {}
+        self._requests: list[bytes] = []
+        self._former_keys: dict[bytes, bytes] = {}
+        """Request -> the key under which an earlier release has stored its reply."""
+        self._is_fresh = False
+        super().__init__(path, identity, classes, Dependencies({}))
+
+    def _load(self) -> None:
+        if self.path.exists():
+            note, arrays = read_outputs(self.path)
+            if note["model"] == self._model:
+                self._saved = arrays
+            else:
+                self.change = "the model has changed"
+        # With a temperature, voters of one model are meant to be independent samples.
+        is_shared = address_of(str(self._model["name"])).options.get("temperature", "0") in _ZERO
+        own: list[_Entry] = []
+        others: list[_Entry] = []
+        last: Note = {}
+        for entry in _with_aliases(self._log):
+            is_own = entry.voter == self.path.stem
+            unknown = self._alias if is_own else ""
+            has_alias = (unknown if entry.alias is None else entry.alias) == self._alias
+            if not has_alias or not (entry.replies or entry.about):
+                continue
+            if entry.fresh:
+                own, others = [] if is_own else own, []
+            if is_own or is_shared:
+                (own if is_own else others).append(entry)
+                last = entry.about
+        self._entries, self._logged_about = [*others, *own], last
+        self._select(last)
+
+    def _select(self, about: Note) -> None:
+        """Take the replies of the model that ``about`` names, and of no other."""
+        self.about = {"kind": "texts", AUTHORS: {}, **deepcopy(about)}
+        authors = [Author(*pair) for pair in cast("dict[str, str]", self.about[AUTHORS]).items()]
+        self.answers.clear()
+        for entry in self._entries:
+            if not any(rival_of(author, deepcopy(entry.about)) for author in authors):
+                self.answers.update(entry.replies)
+        self._logged = {*self.answers}
+        self._take_former_replies()
+
+    def _take_former_replies(self) -> None:
+        for request, key in self._former_keys.items():
+            if key in self.answers:
+                self.answers.setdefault(request, self.answers[key])
+
+    def keys_for(self, inputs: InputSet) -> Sequence[bytes]:
+        """Return the hash of each input's prompt."""
+        texts = (self._text(inputs, position) for position in range(len(inputs)))
+        self._requests = [
+            content if text is None else _key_of(text, self._system)
+            for text, content in zip(texts, inputs.hashes, strict=True)
+        ]
+        is_complete = all(request in self.answers for request in self._requests)
+        if not is_complete and any(entry.by_input for entry in self._entries):
+            self._former_keys = dict(self._keys_of_earlier_releases(inputs))
+            self._take_former_replies()
+        if any(request in self.answers for request in self._requests):
+            self.change = ""
+        return self._requests
+
+    def _text(self, inputs: InputSet, position: int) -> str | None:
+        with suppress(DataError):  # The model will be told why this input has no prompt.
+            return filled(self._prompt, inputs.row(position), self._classes)
+        return None
+
+    def _keys_of_earlier_releases(self, inputs: InputSet) -> Iterator[tuple[bytes, bytes]]:
+        """Yield the request of each input, with the key under which releases up to 0.6 have it.
+
+        They have rewritten numbers, and such a reply is to another question.  They have also
+        trimmed cells, which is not worth paying for again.
+        """
+        for former in inputs.former:
+            # Release 0.5 has offered a prompt only the columns of the input itself.
+            for view in (replace(former, columns={}, prompted=()), former):
+                for position, content in enumerate(view.hashes):
+                    if (key := _former_key(self._model, content)) in self.answers:
+                        sent, now = self._text(view, position), self._text(inputs, position)
+                        if sent and now and _without_blanks(sent) == _without_blanks(now):
+                            yield self._requests[position], key
+
+    def forget(self) -> None:
+        """Drop all replies, also those to other prompts, as soon as a new one is saved."""
+        self._entries, self._is_fresh, self._saved, self.change = [], True, None, ""
+        self._select({})
+
+    def switch_to(self, author: Author) -> None:
+        """Take the replies of the model that now answers.  Those of the last stay in the log."""
+        self._saved = None
+        self._select({AUTHORS: {author.asked: author.answered}})
+
+    def add(self, key: bytes, reply: str | None) -> None:
+        """Take a new reply, and put it into the log at once.
+
+        Raises:
+            DataError: the log cannot be written.
+        """
+        self.answers[key] = reply
+        self._write_line({key: reply})
+
+    def save(self, inputs: InputSet, keys: Sequence[bytes]) -> Mapping[str, AnyArray]:
+        """Complete the log, write the outputs file, and return its arrays.
+
+        Raises:
+            DataError: a file cannot be written.
+        """
+        new = {key: said for key, said in self.answers.items() if key not in self._logged}
+        if new or (self.answers and _logged_part(self.about) != self._logged_about):
+            self._write_line(new)
+        if self._saved:  # Release 0.7 may have filled it with the replies of another alias.
+            saved = answers_in(self._saved, self.about, keys_in(self._saved))
+            self._saved = self._saved if saved.items() <= self.answers.items() else None
+        return self._save_rows(inputs, keys)
+
+    def _write_line(self, replies: Mapping[bytes, Said]) -> None:
+        about = _logged_part(self.about)
+        entry = _Entry(self.path.stem, self._alias, about, replies, fresh=self._is_fresh)
+        _append(self._log, entry)
+        self._logged |= replies.keys()
+        self._logged_about, self._is_fresh = about, False
+
+
+def keep_replies(path: Path) -> None:
+    """Put what only a chat model's outputs file has into its log, before the file is replaced.
+
+    The log lacks the replies if a release before 0.7 has written the file, or if it was copied
+    alone.  It lacks the alias if release 0.7 has written it.
+
+    Raises:
+        DataError: a file cannot be read or written.
+    """
+    for file in filter(_chat_model_in, (earlier_file(path), path)):
+        note, arrays = read_outputs(file)
+        model, about = cast("Note", note["model"]), about_in(note)
+        if "keys" not in arrays and "system" in address_of(str(model["name"])).options:
+            continue  # Releases up to 0.7 have sent this option to the server, as another request.
+        keys, by_input = keys_in(arrays), "keys" not in arrays and REQUESTS not in about
+        if by_input:
+            keys = [key if key == UNANSWERED else _former_key(model, key) for key in keys]
+        log, alias = _log_of(path.parent, model), alias_of(str(model["name"]))
+        entries = [*_entries_in(log)]
+        # In a file of release 0.7, a reply that the log has for another alias is that one's.
+        own = [one for one in entries if REQUESTS in about or one.alias in (alias, None)]
+        known = {key for entry in own for key in entry.replies}
+        answers = answers_in(arrays, about, keys)
+        if new := {key: said for key, said in answers.items() if key not in known}:
+            _append(log, _Entry(path.stem, alias, _logged_part(about), new, by_input))
+        elif [one.alias for one in entries if one.voter == path.stem][-1:] == [None]:
+            with suppress(DataError):  # In a folder that is only read, the file stays too.
+                _append(log, _Entry(path.stem, alias, {}, {}))
+        if file != path:
+            with writing(file):
+                file.unlink()
+
+
+def _chat_model_in(file: Path) -> Note:
+    """Return the chat model whose answers a file has, from its note alone; empty for none."""
+    with suppress(OSError, ValueError, KeyError, TypeError, EOFError, BadZipFile):
+        with np.load(file) as arrays:
+            model = note_in(arrays)["model"]
+        if isinstance(model, dict) and form_of(str(model["name"])) == "chat":
+            return model
+    return {}
+
+
+def _key_of(prompt: str, system: str) -> bytes:
+    return hash_of(["prompt", prompt, system] if system else ["prompt", prompt])
+
+
+def _without_blanks(prompt: str) -> str:
+    return "".join(cleaned(prompt).split())
+
+
+def _former_key(model: Note, content: bytes) -> bytes:
+    """Return the key of a reply of releases up to 0.6, which know its template and its input."""
+    return hash_of(["input", model.get("digest"), model.get("classes"), content.hex()])
+
+
+def _logged_part(about: Note) -> Note:
+    return {key: deepcopy(about[key]) for key in _LOGGED if key in about}
+
+
+def _log_of(folder: Path, model: Note) -> Path:
+    asked = json.dumps(answering_part(str(model["name"])), sort_keys=True)
+    return folder / f".replies-{hashlib.sha256(asked.encode()).hexdigest()[:HASH_BYTES]}.jsonl"
+
+
+def _entries_in(log: Path) -> Iterator[_Entry]:
+    """Read a log, if there is one.
+
+    Raises:
+        DataError: it cannot be read, or has a newer format.
+    """
+    with naming_errors(log, "log of replies"):
+        lines = log.read_bytes().split(b"\n") if log.exists() else []
+    for line in lines:
+        try:
+            fields = json.loads(line)
+        except ValueError:  # A run that is killed can leave half a line.
+            continue
+        check_format(fields, log)
+        with naming_errors(log, "log of replies"):
+            entry = _Entry(
+                fields["voter"],
+                fields.get("alias"),
+                {**fields["about"]},
+                {bytes.fromhex(key): text for key, text in fields["replies"].items()},
+                fields.get("by_input", False),
+                fields.get("fresh", False),
+            )
+        yield entry
+
+
+def _with_aliases(log: Path) -> list[_Entry]:
+    """Read a log, and complete the lines without an alias from later ones, or from outputs files.
+
+    Raises:
+        DataError: it cannot be read, or has a newer format.
+    """
+    entries = [*_entries_in(log)]
+    aliases: dict[str, str | None] = {}
+    for number, entry in reversed([*enumerate(entries)]):
+        if entry.alias is not None:
+            aliases[entry.voter] = entry.alias
+            continue
+        if entry.voter not in aliases:
+            model = _chat_model_in(log.with_name(f"{Path(entry.voter).name}.npz"))
+            is_same = model and _log_of(log.parent, model) == log
+            aliases[entry.voter] = alias_of(str(model["name"])) if is_same else None
+        entries[number] = entry._replace(alias=aliases[entry.voter])
+    return entries
+
+
+def _append(log: Path, entry: _Entry) -> None:
+    """Add a line in one write, so that runs at the same time lose nothing."""
+    replies = {key.hex(): said for key, said in entry.replies.items()}
+    line = json.dumps({**format_fields(FORMAT), **entry._asdict(), "replies": replies})
+    with writing(log):
+        log.parent.mkdir(parents=True, exist_ok=True)
+        with log.open("ab") as file:
+            # The first line break ends what a killed run has left.
+            file.write(f"\n{line}".encode())

@@ -1,0 +1,305 @@
+"""How images become the numbers that a network takes: the one path for torch and ONNX."""
+
+from collections.abc import Callable, Mapping
+from contextlib import suppress
+from math import isfinite
+from typing import TYPE_CHECKING, NamedTuple, Self
+
+import numpy as np
+from numpy.typing import NDArray
+
+from poqi_ensembles.models.images.pictures import picture_of
+from poqi_ensembles.models.model import GivenPreparation, ModelLoadError
+from poqi_runner.arrays import AnyArray
+from poqi_runner.errors import setting
+
+if TYPE_CHECKING:
+    from PIL.Image import Image as Picture
+
+_INTERPOLATIONS = ("bilinear", "bicubic", "nearest", "lanczos")
+
+_KEYS = {
+    "resize": "the shorter side or HEIGHT,WIDTH in pixels, or none",
+    "crop": "a side or HEIGHT,WIDTH in pixels, or none",
+    "interpolation": " or ".join(_INTERPOLATIONS),
+    "scale": "a positive number by which pixels are divided",
+    "mean": "one number, three numbers, or none",
+    "std": "one positive number, three of them, or none",
+}
+"""Key -> the values that it takes."""
+
+STEPS = (*_KEYS,)
+
+_LONGEST_SIDE = 10_000
+
+_WHITE = 65_535
+"""Highest value of a 16-bit pixel."""
+
+_LUMA = (0.299, 0.587, 0.114)
+"""Shares of red, green and blue in grey, as Pillow has them for 8 bits."""
+
+_OWN = "'s own"
+"""What follows the name of a library in the description of its transform."""
+
+EIGHT_BITS = "it gets only the upper 8 bits of 16-bit images"
+
+
+class Preparation(NamedTuple):
+    """Steps that prepare a picture, in this order and as torchvision's transforms do them.
+
+    Without a ``scale``, white becomes 1.
+    """
+
+    resize: tuple[int, ...] = ()
+    interpolation: str = "bilinear"
+    crop: tuple[int, ...] = ()
+    scale: float | None = None
+    mean: tuple[float, ...] = ()
+    std: tuple[float, ...] = ()
+
+    def changed(self, given: Mapping[str, object]) -> Self:
+        """Apply the user's settings.  A new size is also that of the crop, if there is one.
+
+        Raises:
+            ModelLoadError: a key or a value is invalid.
+        """
+        values = {key: _parsed(key, value) for key, value in given.items()}
+        if "resize" in values and self.crop:
+            values.setdefault("crop", values["resize"])
+        return self._replace(**values)  # type: ignore[arg-type]
+
+    def __str__(self) -> str:
+        steps = self._asdict() | {"scale": self.scale or 255}
+        if not self.resize:
+            del steps["interpolation"]
+        return " ".join(f"{key}={_text_of(value)}" for key, value in steps.items())
+
+    def __call__(self, pixels: AnyArray, *, is_grey: bool) -> NDArray[np.float32]:
+        """Return a picture in the shape (colours, height, width).
+
+        Raises:
+            ValueError: ``pixels`` is not a picture, or ``mean`` and ``std`` do not fit a grey one.
+        """
+        from PIL import Image
+
+        if is_grey and (self.mean[1:] or self.std[1:]):
+            raise ValueError("the model takes grey images, so mean and std need one number")
+        if pixels.dtype == np.uint16:
+            # Pillow has no 16-bit colours, but resizes single planes of floats.
+            planes = [
+                self._cut(Image.fromarray(one)) for one in _planes_of(pixels, is_grey=is_grey)
+            ]
+            numbers = np.stack([*map(np.asarray, planes)], axis=-1).clip(0, _WHITE)
+        else:
+            picture = self._cut(_eight_bits(pixels, is_grey=is_grey))
+            numbers = np.atleast_3d(np.asarray(picture, np.float32))
+        numbers = numbers / np.float32(self.scale or _white_in(pixels))
+        numbers -= np.array(self.mean or 0, np.float32)
+        numbers /= np.array(self.std or 1, np.float32)
+        return np.asarray(numbers.transpose(2, 0, 1), np.float32)
+
+    def doubles(self, pixels: AnyArray) -> bool:
+        """Return whether ``resize`` makes a picture at least twice as high and twice as wide."""
+        if not self.resize:
+            return False
+        sides = pixels.shape[:2] if self.resize[1:] else (min(pixels.shape[:2]),)
+        return all(new >= 2 * old for new, old in zip(self.resize, sides, strict=True))
+
+    def _cut(self, picture: "Picture") -> "Picture":
+        """Resize and crop a picture."""
+        from PIL.Image import Resampling
+
+        if self.resize:
+            shorter = min(picture.size)
+            width, height = (
+                self.resize[::-1]
+                if self.resize[1:]
+                else (self.resize[0] * side // shorter for side in picture.size)
+            )
+            picture = picture.resize((width, height), Resampling[self.interpolation.upper()])
+        if self.crop:
+            height, width = self.crop[0], self.crop[-1]
+            left, top = round((picture.width - width) / 2), round((picture.height - height) / 2)
+            picture = picture.crop((left, top, left + width, top + height))
+        return picture
+
+
+def is_published(description: str) -> bool:
+    """Return whether a stored :meth:`ImagePreparer.description` names a library's own transform."""
+    return _OWN in description
+
+
+class UsualSteps(NamedTuple):
+    """How a network gets its images unless the user changes that.
+
+    Attributes:
+        steps: the steps, which describe the ``transform`` and are the base for the user's changes.
+        transform: the library's own transform for published weights; None if there is none.
+        own_resize: how the transform resizes, if ``steps`` cannot say that.
+        doubt: why these steps may be the wrong ones; "" if nothing speaks against them.
+        has_published_weights: True if PoQI has itself loaded the weights that these steps are for.
+    """
+
+    steps: Preparation = Preparation()
+    transform: Callable[[object], object] | None = None
+    library: str = ""
+    own_resize: str = ""
+    doubt: str = ""
+    has_published_weights: bool = False
+
+
+class ImagePreparer:
+    """Function that prepares the images of one network, and remembers what it has done."""
+
+    def __init__(
+        self, usual: UsualSteps, for_all: GivenPreparation | None, own: Mapping[str, object]
+    ) -> None:
+        """Combine the usual steps with the user's for all models, and the model's ``own``.
+
+        Raises:
+            ModelLoadError: a key or a value is invalid.
+        """
+        shared = {} if for_all is None or callable(for_all) else for_all
+        self._usual = usual
+        self._changes = {*shared, *own}
+        self._steps = usual.steps.changed(shared).changed(own)
+        self._function = for_all if callable(for_all) and not own else None
+        self._done: set[str] = set()
+        self._warnings: set[str] = set()
+        if usual.own_resize and self._changes and "resize" not in self._changes:
+            raise ModelLoadError(
+                f"{usual.library} resizes with {usual.own_resize}, which PoQI's steps cannot do; "
+                "to change any step, also give resize"
+            )
+        if callable(for_all) and own:
+            self._warnings.add(f"its own steps replace {setting('prepare')}")
+        if "interpolation" in self._changes and not self._steps.resize:
+            self._warnings.add("interpolation has no effect without resize")
+
+    @property
+    def is_changed(self) -> bool:
+        """True if the user has said anything about the preparation."""
+        return bool(self._changes or self._function)
+
+    def __call__(self, pixels: AnyArray, *, is_grey: bool) -> object:
+        """Prepare what :func:`image_in` gives; return an array or a tensor, with colours first."""
+        how, prepared = self._prepared(pixels, is_grey=is_grey)
+        depth = "16-bit " if pixels.dtype == np.uint16 else ""
+        self._done.add(f"{depth}{'grey' if is_grey else 'RGB'} images: {how}")
+        return prepared
+
+    def _prepared(self, pixels: AnyArray, *, is_grey: bool) -> tuple[str, object]:
+        is_deep = pixels.dtype == np.uint16
+        if self._function is not None:
+            if is_deep:  # ToTensor and its like would not scale a 16-bit image.
+                self._warnings.add(EIGHT_BITS)
+            return "your function", self._function(_eight_bits(pixels, is_grey=is_grey))
+        usual = self._usual
+        steps = self._steps._replace(scale=self._steps.scale or _white_in(pixels))
+        if usual.doubt and not self._changes:
+            self._warnings.add(usual.doubt)
+        if not (usual.has_published_weights or "resize" in self._changes) and steps.doubles(pixels):
+            self._warnings.add(self._warn_of_enlarging())
+        if usual.transform is None or self._changes or (is_grey and steps.mean[1:]):
+            return str(steps), steps(pixels, is_grey=is_grey)
+        how = " ".join(filter(None, (str(steps), usual.own_resize, f"({usual.library}{_OWN})")))
+        if is_deep:
+            import torch
+
+            planes = _planes_of(pixels, is_grey=is_grey) / _WHITE
+            return how, usual.transform(torch.from_numpy(planes))
+        return how, usual.transform(_eight_bits(pixels, is_grey=is_grey))
+
+    def _warn_of_enlarging(self) -> str:
+        """Return one text for images of any size, as each text is stored with the answers."""
+        # Alone, resize would also change the crop.
+        same = f"resize={_text_of(self._steps.resize)} crop={_text_of(self._steps.crop)}"
+        confirm = f"to confirm the enlarged images, give {same}"
+        if self._usual.own_resize:
+            confirm = f"for enlarged images without {self._usual.own_resize}, give {same}"
+        return (
+            f"it gets images enlarged to at least twice their size, as {self._usual.library}'s "
+            "published weights need them; if you trained at the images' own size, give "
+            f"resize=none crop=none; {confirm}"
+        )
+
+    def note(self, done: str, warning: str = "") -> None:
+        """Remember what was done to an input that has not come through here."""
+        self._done.add(done)
+        self._warnings.update(filter(None, [warning]))
+
+    def description(self) -> str:
+        """Say how the inputs so far were prepared."""
+        return "; ".join(sorted(self._done))
+
+    def warnings(self) -> list[str]:
+        """Say what the user may not expect."""
+        return sorted(self._warnings)
+
+
+def image_in(value: object) -> AnyArray | None:
+    """Return an input with its colours last, if it is an image of 8 or 16 bits."""
+    is_whole = isinstance(value, np.ndarray) and value.dtype in (np.uint8, np.uint16)
+    if not isinstance(value, np.ndarray) or not is_whole or value.ndim not in (2, 3):
+        return None
+    has_colours_first = value.ndim == 3 and value.shape[0] in (1, 3) and value.shape[2] > 4
+    return value.transpose(1, 2, 0) if has_colours_first else value
+
+
+def _white_in(pixels: AnyArray) -> int:
+    return _WHITE if pixels.dtype == np.uint16 else 255
+
+
+def _eight_bits(pixels: AnyArray, *, is_grey: bool) -> "Picture":
+    picture = picture_of(pixels)
+    return picture.convert("L") if is_grey else picture
+
+
+def _planes_of(pixels: AnyArray, *, is_grey: bool) -> NDArray[np.float32]:
+    """Return a 16-bit picture as floats of the shape (colours, height, width), without alpha.
+
+    Raises:
+        ValueError: it has too many colours.
+    """
+    planes = np.atleast_3d(pixels).transpose(2, 0, 1)
+    if len(planes) > 4:
+        raise ValueError(f"an image has up to 4 channels, not the shape {pixels.shape}")
+    if len(planes) < 3:
+        planes = planes[:1].repeat(1 if is_grey else 3, axis=0)
+    elif is_grey:
+        planes = np.tensordot(_LUMA, planes[:3], 1)[None]
+    return np.ascontiguousarray(planes[:3], np.float32)
+
+
+def _text_of(value: object) -> str:
+    parts = value if isinstance(value, tuple | list) else [value]
+    return (
+        ",".join(f"{part:g}" if isinstance(part, float) else str(part) for part in parts) or "none"
+    )
+
+
+def _parsed(key: str, value: object) -> object:
+    """Check a setting, which is a text such as ``0.5,0.5,0.5``, a number, numbers or None.
+
+    Raises:
+        ModelLoadError: the key or the value is invalid.
+    """
+    if key not in _KEYS:
+        raise ModelLoadError(f"images are prepared by {', '.join(_KEYS)}, not by {key!r}")
+    text = ",".join(map(str, value)) if isinstance(value, tuple | list) else str(value).lower()
+    if key == "interpolation" and text in _INTERPOLATIONS:
+        return text
+    if text == "none" and key not in ("interpolation", "scale"):
+        return ()
+    with suppress(ValueError):
+        if key in ("resize", "crop"):
+            sides = tuple(map(int, text.replace("x", ",").split(",")))
+            if len(sides) <= 2 and 0 < min(sides) <= max(sides) <= _LONGEST_SIDE:
+                return sides
+        numbers = tuple(map(float, text.split(",")))
+        if all(map(isfinite, numbers)) and (key == "mean" or min(numbers) > 0):
+            if key in ("mean", "std") and len(numbers) in (1, 3):
+                return numbers
+            if key == "scale" and len(numbers) == 1:
+                return numbers[0]
+    raise ModelLoadError(f"{key} takes {_KEYS[key]}, not {text!r}")

@@ -1,0 +1,117 @@
+"""Inputs from records, which are the rows of a table or dicts."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from poqi_common.words import listed
+from poqi_ensembles.models.inputs.cells import (
+    TextColumn,
+    are_pictures,
+    cells_of_field,
+    name_in,
+    picture_in,
+    texts_of_field,
+)
+from poqi_ensembles.models.inputs.input_set import InputSet, counted_names, distinct_names
+from poqi_ensembles.models.inputs.item_parts import RecordKeys
+from poqi_ensembles.models.inputs.leaks import Leaks, leaks_among
+from poqi_ensembles.models.inputs.roles import InputColumns, check_named, roles_of_fields
+from poqi_ensembles.models.tabular.rows import (
+    TableRows,
+)
+
+
+def inputs_of_records(
+    records: Sequence[dict[str, object]], columns: InputColumns, path: Path | None
+) -> InputSet:
+    """Split records into names, true labels and inputs.  A single field of texts gives texts."""
+    some = [records.columns] if isinstance(records, TableRows) else records
+    fields = [*dict.fromkeys(name for one in some for name in one)]
+    check_named(columns, fields, path)
+    truth, sample, pictures, free = roles_of_fields(records, fields, columns, path)
+    labels = texts_of_field(records, truth) if truth else ()
+    used, leaks = [*columns.used] or pictures[:1], Leaks()
+    if not used:
+        candidates = {one: TextColumn(records, one) for one in free if one not in columns.arrays}
+        known = labels or labels_in_rows(columns.labels, len(records))
+        classes = [*columns.classes, *{*columns.labels}]
+        leaks = leaks_among(candidates, known, truth or "", classes, columns.needs)
+        used = [one for one in free if one not in leaks.withheld]
+
+    def with_inputs_in(used: list[str]) -> InputSet:
+        found = _inputs_in(records, used, pictures, path)
+        beside = [one for one in fields if one not in used and one not in pictures]
+        cells = {one: [*cells_of_field(records, one)] for one in beside}
+        return replace(found, columns={**found.columns, **cells})
+
+    found, former = with_inputs_in(used), []
+    if leaks.suspected and columns.needs.prompts:
+        # Release 0.5 has withheld no column, and 0.6 every suspected one.
+        former = [free, [one for one in free if one not in leaks.suspected]]
+    return replace(
+        found,
+        names=distinct_names(texts_of_field(records, sample), path or "the table")
+        if sample
+        else found.names,
+        truth=labels,
+        truth_file=str(path) if path else None,
+        truth_column=truth or "",
+        meaning=_meaning_of_fields(used, truth, sample),
+        revealing=tuple(one for one in (truth, *leaks.withheld) if one and one not in used),
+        are_named=bool(columns.used),
+        warnings=(*leaks.warnings, *_warnings_about_gaps(found)),
+        record_keys=RecordKeys(used, truth, sample, leaks.withheld),
+        former=tuple(map(with_inputs_in, former)),
+    )
+
+
+def _warnings_about_gaps(found: InputSet) -> tuple[str, ...]:
+    """Return a warning if only its empty cells keep the column of inputs from being pictures."""
+    cells = found.columns[found.input_column] if found.input_column else ()
+    if all(cells) or not are_pictures(filter(None, cells)):
+        return ()
+    return (
+        f"the column {found.input_column} names pictures, but some cells are empty, so the models "
+        "get the names as texts; to give them the pictures, remove those rows",
+    )
+
+
+def _meaning_of_fields(used: list[str], truth: str | None, sample: str | None) -> str:
+    meaning = [f"the {'columns' if used[1:] else 'column'} {listed(used)}"]
+    if truth:
+        meaning.append(f"true labels: {truth}")
+    if sample:
+        meaning.append(f"names: {sample}")
+    return "; ".join(meaning)
+
+
+def _inputs_in(
+    records: Sequence[dict[str, object]], used: list[str], pictures: list[str], path: Path | None
+) -> InputSet:
+    """Take the ``used`` fields as inputs: pictures, texts, or else records."""
+    names = counted_names(len(records))
+    if len(used) == 1 and used[0] in pictures:
+        folder = path.parent if path else Path()
+        files = [*map(name_in, cells_of_field(records, used[0]))]
+        are_distinct = len({*files} - {""}) == len(files)
+        cells = [picture_in(cell, folder) for cell in cells_of_field(records, used[0])]
+        return InputSet(cells, files if are_distinct else names, fields=())
+    if len(used) == 1 and any(isinstance(cell, str) for cell in cells_of_field(records, used[0])):
+        texts = texts_of_field(records, used[0])
+        return InputSet(
+            texts, names, columns={used[0]: texts}, input_column=used[0], fields=(*used,)
+        )
+    if isinstance(records, TableRows) and used:
+        kept = TableRows({name: records.columns[name] for name in used})
+        return InputSet(kept, names, fields=(*used,))
+    return InputSet([_with_fields(one, used) for one in records], names, fields=(*used,))
+
+
+def labels_in_rows(labels: Sequence[str], rows: int) -> Sequence[str]:
+    """Return the labels of another file for each row; none unless their number fits."""
+    return ["", *labels][-rows:] if labels and len(labels) in (rows - 1, rows) else ()
+
+
+def _with_fields(record: dict[str, object], fields: Sequence[str]) -> dict[str, object]:
+    return type(record)({name: record[name] for name in fields if name in record})

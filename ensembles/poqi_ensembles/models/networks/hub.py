@@ -1,0 +1,325 @@
+"""Classifiers of pictures and texts from Hugging Face, which preprocess by their configuration."""
+
+import hashlib
+import json
+from collections.abc import Callable, Iterator, Mapping, Sequence, Sized
+from contextlib import contextmanager
+from pathlib import Path
+from typing import NamedTuple, Protocol, Self, cast
+
+import numpy as np
+
+from poqi_common.words import listed
+from poqi_ensembles.models.images.pictures import picture_of
+from poqi_ensembles.models.model import (
+    AnswerKind,
+    InputBatch,
+    LoadedModel,
+    ModelLoadError,
+    RunOptions,
+    distinct_classes,
+)
+from poqi_ensembles.models.networks.torch import torch_device
+from poqi_runner.arrays import AnyArray
+from poqi_runner.provenance import digest
+from poqi_runner.votes import softmax
+
+_CONFIGURATION = "config.json"
+
+_VOCABULARIES = ("tokenizer.json", "*vocab*", "*.model")
+"""Patterns for the files from which a tokenizer knows its words."""
+
+_ADVICE = {
+    "GatedRepoError": "it is gated: accept its terms on the hub, and log in with hf auth login",
+    "RevisionNotFoundError": "it has no such revision",
+    "RepositoryNotFoundError": "check its name; if it is private, log in with hf auth login",
+    "LocalEntryNotFoundError": "the hub cannot be reached, and the model was not downloaded before",
+}
+"""Exception of the hub's library -> what it means for the user."""
+
+Encoder = Callable[[InputBatch], Mapping[str, object]]
+"""Function from pictures or texts to the tensors that a network takes."""
+
+
+class _Preprocessor(Protocol):
+    """Tokenizer or image processor of transformers."""
+
+    def __call__(self, inputs: object, /, **options: object) -> Mapping[str, object]: ...
+
+
+class HubModel(NamedTuple):
+    """Model named ``hf:NAME``, ``hf:NAME@REVISION`` or ``hf:FOLDER``, before it is loaded.
+
+    Attributes:
+        folder: where its files are, or will be after the download.
+    """
+
+    name: str
+    revision: str | None
+    folder: Path
+    configuration: Mapping[str, object]
+
+    @classmethod
+    def of(cls, model: str) -> Self:
+        """Find a model's configuration.  Without a network, an earlier download is used.
+
+        Raises:
+            ModelLoadError: there is no such model.
+        """
+        name, revision = model.removeprefix("hf:"), None
+        folder = Path(name)
+        if not folder.is_dir():
+            from huggingface_hub import hf_hub_download
+
+            name, _, revision = name.partition("@")
+            try:
+                folder = Path(
+                    hf_hub_download(name, _CONFIGURATION, revision=revision or None)
+                ).parent
+            except Exception as error:  # Each version of the library has other exceptions.
+                raise ModelLoadError(_refusal(model, error)) from None
+        return cls(name, revision or None, folder, configuration_in(folder))
+
+    @property
+    def digest(self) -> str:
+        """The commit on the hub; for a folder, the SHA-256 of its files' names and hashes."""
+        if self.folder != Path(self.name):
+            return self.folder.name
+        files = sorted(one for one in self.folder.iterdir() if one.is_file())
+        return hashlib.sha256(
+            json.dumps([(one.name, digest(one)) for one in files]).encode()
+        ).hexdigest()
+
+    @property
+    def task(self) -> str:
+        """The task of the model's pipeline.
+
+        Raises:
+            ModelLoadError: the model is not a classifier.
+        """
+        kinds = cast("Sequence[str]", self.configuration.get("architectures") or ["model"])
+        if "ForImageClassification" in kinds[0] or self.configuration.get("num_classes"):
+            return "image-classification"
+        if "ForSequenceClassification" in kinds[0]:
+            return "text-classification"
+        raise ModelLoadError(
+            f"hf:{self.name} is a {kinds[0]}, not a classifier of images or texts; call it in a "
+            "function, and name that as module:function"
+        )
+
+    @property
+    def has_one_output(self) -> bool:
+        """True if the model gives a single number."""
+        return _has_one_output(self.configuration)
+
+    def chooses_among(self, classes: Sequence[str]) -> bool:
+        """Return whether the model judges entailment, and so can choose among other ``classes``."""
+        own = {name.casefold() for name in classes_in(self.configuration)}
+        is_entailment = any(name.startswith("entail") for name in own)
+        return is_entailment and bool(classes) and own.isdisjoint(map(str.casefold, classes))
+
+    def check_preprocessor(self) -> None:
+        """Check that the model can prepare its inputs, without loading its weights.
+
+        Raises:
+            ModelLoadError: it has no tokenizer.
+        """
+        if self.task == "text-classification":
+            if not any(any(self.folder.glob(pattern)) for pattern in _VOCABULARIES):
+                tokenizer_of(self.name, self.revision)
+        elif "num_classes" not in self.configuration and not any(self.folder.glob("*processor*")):
+            self._processor()
+
+    def _processor(self) -> _Preprocessor:
+        from transformers import AutoImageProcessor
+
+        options = {"revision": self.revision, "trust_remote_code": False}
+        return cast("_Preprocessor", AutoImageProcessor.from_pretrained(self.name, **options))
+
+    def load(self, options: RunOptions) -> LoadedModel:
+        """Load the model.  Code that comes with it is never run.
+
+        Raises:
+            ModelLoadError: its tokenizer, or some of its weights, are missing.
+        """
+        takes_pictures = self.task == "image-classification"
+        import torch
+        import transformers
+
+        device = torch_device(options.device)
+        preprocessor = (
+            self._processor() if takes_pictures else tokenizer_of(self.name, self.revision)
+        )
+        builder = (
+            transformers.AutoModelForImageClassification
+            if takes_pictures
+            else transformers.AutoModelForSequenceClassification
+        )
+        with _quietly():
+            network, about = builder.from_pretrained(
+                self.name, revision=self.revision, trust_remote_code=False, output_loading_info=True
+            )
+        if missing := sorted(about["missing_keys"]):
+            raise ModelLoadError(
+                f"hf:{self.name} lacks the weights {listed(missing)}, so it would answer at random"
+            )
+        network.to(device)
+        if self.chooses_among(classes := options.classes):
+            pipeline = transformers.pipeline(
+                "zero-shot-classification", network, tokenizer=preprocessor, device=device
+            )
+
+            def choose(texts: InputBatch) -> object:
+                said = pipeline(texts_in(texts), [*classes])
+                scores = [dict(zip(one["labels"], one["scores"], strict=True)) for one in said]
+                return np.array([[one[name] for name in classes] for one in scores])
+
+            return LoadedModel(choose, tuple(classes), kind="classes")
+        if takes_pictures:
+            encode = picture_encoder(preprocessor, "pt")
+        else:
+            encode = text_encoder(preprocessor, "pt", self.configuration)
+        kind = kind_in(self.configuration)
+
+        # A pipeline would sort the scores, and call them by names that need not differ.
+        def classify(inputs: InputBatch) -> object:
+            tensors = {name: torch.as_tensor(one) for name, one in encode(inputs).items()}
+            with torch.inference_mode():
+                logits = network(
+                    **{
+                        name: one.to(device, network.dtype if one.is_floating_point() else None)
+                        for name, one in tensors.items()
+                    }
+                ).logits
+            return through_head(logits.float().cpu().numpy(), kind)
+
+        names = classes_in({"id2label": network.config.id2label})
+        return LoadedModel(classify, names, takes_pictures, kind)
+
+
+def _refusal(model: str, error: Exception) -> str:
+    """Say why the hub does not give a model, with its own words."""
+    kinds = [kind.__name__ for kind in type(error).__mro__]
+    advice = next((f"; {_ADVICE[kind]}" for kind in kinds if kind in _ADVICE), "")
+    said = f"{error} {error.__cause__ or ''}" if "LocalEntryNotFoundError" in kinds else str(error)
+    return (
+        f"there is no folder {model.removeprefix('hf:')}, and Hugging Face does not give that "
+        f"model{advice}.  The reason: {' '.join(said.split())[:600]}"
+    )
+
+
+def tokenizer_of(name: str | Path, revision: str | None = None) -> _Preprocessor:
+    """Load a model's tokenizer.
+
+    Raises:
+        ModelLoadError: it is missing; transformers would make one to which every word is unknown.
+    """
+    from transformers import AutoTokenizer
+
+    advice = "save it beside the model with tokenizer.save_pretrained"
+    try:
+        tokenizer = AutoTokenizer.from_pretrained(name, revision=revision, trust_remote_code=False)
+    except (OSError, ValueError, TypeError) as error:
+        reason = " ".join(str(error).split())[:300]
+        raise ModelLoadError(f"{name} has no usable tokenizer; {advice}: {reason}") from None
+    if tokenizer.vocab_size <= 2 * len(tokenizer.all_special_tokens) and not any(
+        any(Path(name).glob(pattern)) for pattern in _VOCABULARIES
+    ):
+        raise ModelLoadError(f"{name} has no tokenizer; {advice}")
+    return cast("_Preprocessor", tokenizer)
+
+
+def kind_in(configuration: Mapping[str, object]) -> AnswerKind:
+    """Return what a model's head gives, by its configuration."""
+    problem = configuration.get("problem_type")
+    if problem == "regression":
+        return "numbers"
+    has_tags = problem == "multi_label_classification" and not _has_one_output(configuration)
+    return "multilabel" if has_tags else "classes"
+
+
+def _has_one_output(configuration: Mapping[str, object]) -> bool:
+    return len(cast("Sized", configuration.get("id2label") or ())) == 1
+
+
+def through_head(logits: AnyArray, kind: AnswerKind) -> AnyArray:
+    """Convert a model's outputs as its pipeline does; a single one has no axis of classes."""
+    values = logits.astype(np.float64)
+    if kind == "classes" and values.shape[1] > 1:
+        values = softmax(values)
+    elif kind != "numbers":
+        values = np.exp(-np.logaddexp(0, -values))
+    return (values if values.shape[1] > 1 else values[:, 0]).astype(np.float32)
+
+
+def configuration_in(folder: Path) -> Mapping[str, object]:
+    """Read the configuration of a model that ``save_pretrained`` has written.
+
+    Raises:
+        ModelLoadError: it is missing or damaged.
+    """
+    try:
+        return {**json.loads((folder / _CONFIGURATION).read_bytes())}
+    except (OSError, ValueError, TypeError):
+        raise ModelLoadError(
+            f"{folder / _CONFIGURATION} is missing or damaged; save_pretrained writes it"
+        ) from None
+
+
+def classes_in(configuration: Mapping[str, object]) -> tuple[str, ...]:
+    """Return the names in ``id2label`` by their numbers; none for a single output."""
+    given = cast("Mapping[str, object]", configuration.get("id2label") or {})
+    return distinct_classes(given[key] for key in sorted(given, key=int)) if len(given) > 1 else ()
+
+
+def picture_encoder(processor: _Preprocessor, tensors: str) -> Encoder:
+    """Return a function that prepares pictures; ``tensors`` is ``pt`` for torch, or ``np``."""
+    return lambda inputs: processor([*map(picture_of, inputs)], return_tensors=tensors)
+
+
+def text_encoder(
+    tokenizer: _Preprocessor, tensors: str, configuration: Mapping[str, object]
+) -> Encoder:
+    """Return a function that splits texts into tokens, and cuts off what is too long."""
+    longest = getattr(tokenizer, "model_max_length", 0)
+    positions = configuration.get("max_position_embeddings")
+    if isinstance(positions, int) and longest > positions:
+        longest = positions - 2  # RoBERTa keeps two positions for itself.
+    pads = getattr(tokenizer, "pad_token", None) is not None
+    return lambda inputs: tokenizer(
+        texts_in(inputs),
+        padding=pads,
+        truncation=True,
+        max_length=longest if longest < 1 << 30 else None,
+        return_tensors=tensors,
+    )
+
+
+def texts_in(inputs: InputBatch) -> list[str]:
+    """Return the inputs if they are texts.
+
+    Raises:
+        ValueError: they are something else.
+    """
+    other = next((one for one in inputs if not isinstance(one, str)), "")
+    if isinstance(other, dict):
+        raise ValueError(
+            f"the model takes texts, not records with the fields {listed([*other])}; choose one"
+        )
+    if not isinstance(other, str):
+        raise ValueError("the model takes texts, not images, numbers or lists")
+    return [*map(str, inputs)]
+
+
+@contextmanager
+def _quietly() -> Iterator[None]:
+    """Hide the bar that transformers shows while it loads weights, which would break up ours."""
+    from transformers.utils import logging
+
+    was_shown = logging.is_progress_bar_enabled()
+    logging.disable_progress_bar()
+    try:
+        yield
+    finally:
+        if was_shown:
+            logging.enable_progress_bar()

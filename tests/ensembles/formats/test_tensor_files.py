@@ -1,0 +1,101 @@
+"""Tensors saved by PyTorch are read without PyTorch, and without running code from the file.
+
+The files in ``pytorch`` were written by ``torch.save`` of PyTorch 2.13.  They contain the numbers 0
+to 11, divided by 8, in four rows.
+"""
+
+import pickle
+from pathlib import Path
+from zipfile import ZipFile
+
+import numpy as np
+import pytest
+
+from tests.ensembles.helpers.read_files import vote_on
+
+FILES = Path(__file__).parent / "pytorch"
+ROWS = np.arange(12).reshape(4, 3) / 8
+
+
+def tensor_in(path: Path, name: str) -> list[object]:
+    return vote_on(path, number=name).answers.tolist()
+
+
+@pytest.mark.slow
+def test_each_type_of_tensor_is_read() -> None:
+    """The file also has a plain number, its epoch."""
+    path = FILES / "tensors.pt"
+    assert tensor_in(path, "labels") == [0, 1, 2, 1]
+    assert tensor_in(path, "part") == ROWS[:, 1:].tolist()
+    for name in "single", "bfloat16", "turned", "parameter":
+        assert tensor_in(path, name) == ROWS.tolist(), name
+    # These have three and two mantissa bits.
+    assert tensor_in(path, "float8_e4m3fn") == pytest.approx(ROWS, rel=0.07)
+    assert tensor_in(path, "float8_e5m2") == pytest.approx(ROWS, rel=0.13)
+
+
+def test_arrays_of_numpy_1_are_read(tmp_path: Path) -> None:
+    """Pickles from NumPy 1 refer to a module that NumPy 2 has renamed."""
+    with ZipFile(FILES / "tensors.pt") as new, ZipFile(tmp_path / "old.pt", "w") as old:
+        for member in new.infolist():
+            data = new.read(member)
+            assert member.filename != "tensors/data.pkl" or b"numpy._core" in data
+            old.writestr(member, data.replace(b"numpy._core", b"numpy.core"))
+    assert tensor_in(tmp_path / "old.pt", "labels") == [0, 1, 2, 1]
+
+
+def test_files_of_pytorch_before_1_6_are_read() -> None:
+    path = FILES / "before_1_6.pt"
+    assert tensor_in(path, "single") == tensor_in(path, "bfloat16") == ROWS.tolist()
+    assert tensor_in(path, "part") == ROWS[:, 1:].tolist()
+
+
+def test_a_whole_network_is_refused_by_name() -> None:
+    with pytest.raises(
+        ValueError, match=r"contains a Python object, torch.nn.modules.linear.Linear"
+    ):
+        vote_on(FILES / "module.pt")
+
+
+@pytest.mark.parametrize("name", ["tensors.pt", "before_1_6.pt"])
+def test_a_damaged_file_is_named(name: str, tmp_path: Path) -> None:
+    data = (FILES / name).read_bytes()
+    for length in (0, 50, len(data) // 2, len(data) - 20):
+        (tmp_path / name).write_bytes(data[:length])
+        with pytest.raises(ValueError, match="is not a file of tensors, or is damaged"):
+            vote_on(tmp_path / name)
+
+
+def saved(path: Path, entries: object) -> Path:
+    """Write arrays and plain objects as ``torch.save`` or ``numpy.save`` does."""
+    if path.suffix == ".npy":
+        np.save(path, entries)
+    else:
+        with ZipFile(path, "w") as archive:
+            archive.writestr("archive/data.pkl", pickle.dumps(entries, 2))
+    return path
+
+
+@pytest.mark.parametrize("name", ["a.pt", "a.npy"])
+def test_an_entry_that_is_none_is_skipped(name: str, tmp_path: Path) -> None:
+    path = saved(tmp_path / name, {"logits": ROWS, "features": None})
+    assert tensor_in(path, "logits") == ROWS.tolist()
+
+
+@pytest.mark.parametrize("name", ["a.pt", "a.npy"])
+@pytest.mark.parametrize("entry", [[{"loss": 1}], [[1], [1, 2]], [ROWS, ROWS.T], [ROWS, None]])
+def test_an_entry_that_is_no_array_is_named(entry: object, name: str, tmp_path: Path) -> None:
+    with pytest.raises(ValueError, match=f"{name}: the entry 'history' is no array, since it"):
+        vote_on(saved(tmp_path / name, {"logits": ROWS, "history": entry}))
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("field", ["logits", "preds"])
+def test_the_refusal_of_equally_long_batches_names_them(field: str, tmp_path: Path) -> None:
+    for name, logits in zip(
+        "abc", np.random.default_rng(0).normal(size=(3, 4, 20, 5)), strict=True
+    ):
+        batches = logits if field == "logits" else logits.argmax(axis=2)
+        saved(tmp_path / f"{name}.pt", {field: [*batches], "labels": [np.arange(20) % 5] * 4})
+    with pytest.raises(ValueError, match=f"if {field} is a list of batches, save torch.cat"):
+        vote_on(tmp_path)

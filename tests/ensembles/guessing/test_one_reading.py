@@ -1,0 +1,79 @@
+"""A table with one reading is never refused, and gets the same answer in any container."""
+
+from pathlib import Path
+from random import Random
+
+import numpy as np
+import pandas as pd
+import pytest
+
+from tests.ensembles.helpers.fitted_panels import panel
+from tests.ensembles.helpers.read_files import offered_for, vote_and_warnings, vote_on
+from tests.soaking import seed_range
+
+Columns = dict[str, list]
+
+
+def assert_that_all_vote(votes: Columns, others: Columns, folder: Path, **options: str) -> None:
+    def answers_of(given: object) -> list[object]:
+        answers = vote_on(given, **options).answers.tolist()
+        return [round(one, 4) if options else str(one) for one in answers]
+
+    frame = pd.DataFrame(others | votes)
+    frame.to_csv(folder / "all.csv", index=False)
+    expected = answers_of([*votes.values()])
+    for given in folder / "all.csv", frame, others | votes:
+        assert answers_of(given) == expected, type(given)
+
+
+@pytest.mark.slow  # Tries many drawn inputs.
+def test_no_panel_of_fitted_models_is_refused(tmp_path: Path) -> None:
+    for seed in seed_range(ci=16, soak=320):
+        votes, truth, options = panel(seed)
+        rows = range(len(truth))
+        others = [{}, {"id": [*rows]}, {"image": [f"{row}.png" for row in rows], "y_true": truth}]
+        assert_that_all_vote(votes, others[seed % 3], tmp_path, **options)
+
+
+LIES = {
+    "negates": lambda said: 1 - said[-1],
+    "copies": lambda said: said[0],
+    "follows": lambda said: int(sum(said) > 1),
+    "is constant": lambda said: 1,
+}
+
+
+@pytest.mark.slow  # Tries many forms of input.
+@pytest.mark.parametrize("lie", LIES)
+@pytest.mark.parametrize("share", [0, 0.03, 0.5])
+def test_one_liar_does_not_stop_the_vote(lie: str, share: float, tmp_path: Path) -> None:
+    random = Random(0)
+    truth = [random.random() < share for _ in range(60)]
+    rows = [[int(true ^ (random.random() < share / 3)) for _ in range(3)] for true in truth]
+    columns = [*map(list, zip(*([*row, LIES[lie](row)] for row in rows), strict=True))]
+    for names in ["ann", "bob", "joe", "eve"], ["judge1", "judge2", "judge3", "liar"]:
+        assert_that_all_vote(dict(zip(names, columns, strict=True)), {}, tmp_path)
+
+
+def test_one_judge_among_steady_ones_is_outvoted(tmp_path: Path) -> None:
+    rows = (f"t{n},safe,safe,safe,{'safe' if n % 5 else 'unsafe'}\n" for n in range(60))
+    (tmp_path / "a.csv").write_text("".join(["id,ann,bob,joe,eve\n", *rows]))
+    result, warnings = vote_and_warnings(tmp_path / "a.csv")
+    assert result.answers.tolist() == ["safe"] * 60
+    assert result.support.tolist() == [3, 4, 4, 4, 4] * 12
+    assert any("most voters never vary: ann, bob" in warning for warning in warnings)
+
+
+@pytest.mark.slow
+def test_columns_are_counts_only_if_every_row_says_so(tmp_path: Path) -> None:
+    random = np.random.default_rng(0)
+    counts = pd.DataFrame(random.multinomial(9, [0.3, 0.3, 0.4], 40), columns=["cat", "dog", "fox"])
+    with pytest.raises(ValueError, match="seems to have counts"):
+        vote_on(counts)
+    counts.loc[7, "cat"] += 1
+    counts["image"] = [f"{row}.png" if row % 15 else None for row in range(40)]
+    offers = offered_for(counts, "most rows of the table add up to 9")
+    assert [len(vote_on(counts, schema=one).nodes or "1") for one in offers] == [1, 3]
+    # With a rare class, the votes of most rows add up too.
+    rare = 1 + (random.random((5, 200)) < 0.01)
+    assert_that_all_vote(dict(zip("abcde", rare.tolist(), strict=True)), {}, tmp_path)
