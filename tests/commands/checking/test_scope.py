@@ -1,5 +1,6 @@
 """A scope claims no more than the methods of its verdicts cover.  The answers are made up."""
 
+import re
 from dataclasses import replace
 
 import pytest
@@ -139,3 +140,35 @@ def test_the_scope_of_a_broadcast_names_its_rounds_and_no_views() -> None:
     asked = Scope("synchronous", Question(5, 2, PROFILES["synchronous"], network="rounds"))
     assert dict(scope_text.list_runs(asked))["bounds"] == "1 sample, 3 rounds per sample"
     assert scope_text.describe_runs(asked).endswith(", 3 rounds a sample")
+
+
+def argued_in_words(asked: Scope) -> str:
+    """Return the row of the whole table that names the arguments in words; empty without one."""
+    rows = re.split(r"\n  (?=\S)", scope_text.tabulate_scope(asked))
+    return "".join(" ".join(row.split()) for row in rows if row.startswith("argued "))
+
+
+@pytest.mark.parametrize(
+    ("profile", "method", "argument"),
+    [
+        ("hardened", "PROOF", "a run of the proved model"),
+        ("hardened", "OUTCOMES", "a run of the proved model"),
+        ("synchronous", "PROOF", "the written proof of Dolev and Strong"),
+        ("synchronous", "OUTCOMES", "the written proof of Dolev and Strong"),
+        ("synchronous", "BROADCAST", "a search of one sample"),
+    ],
+)
+def test_a_holds_by_z3_names_its_argument_in_words(profile, method, argument) -> None:
+    found = answered(method)
+    question = Question(4, 1, PROFILES[profile], "rounds", properties=found.question.properties)
+    row = argued_in_words(Scope(profile, question, found.answer))
+    assert row.startswith("argued in words, not by z3: ")
+    assert argument in row
+    assert row.endswith("(docs/design/proofs.md)")
+
+
+def test_no_argument_in_words_is_named_without_a_holds_by_z3() -> None:
+    assert not argued_in_words(answered("FULL"))
+    proved = answered("PROOF")
+    results = (replace(proved.answer.results[0], verdict=Verdict.VIOLATED),)
+    assert not argued_in_words(replace(proved, answer=replace(proved.answer, results=results)))
