@@ -16,14 +16,15 @@ The first table includes Python's start-up time.  The second compares the ``full
 engines, excluding start-up.  With ``--beside``, one table has the CPU time of each command in both
 installations, and whether it loads numba.  ``--only WORDS`` selects the commands with these words.
 
-``--nearby`` asks questions that are an option or two away from README's check, and counts those
-that end with all verdicts within 3.5 times its CPU time; with ``--beside``, its time there.
+The *reference check* is ``poqi check -n 4 -f 1 --samples 2 --network rounds``.  ``--nearby`` asks
+questions that are an option or two away from it, and counts those that end with all verdicts within
+3.5 times its CPU time; with ``--beside``, its time there.
 
-``--sizes`` divides the CPU time of the table of sizes by that of README's check.  ``--validate``
-does so for TLC's validation of README's trace, and fails above 2.
+``--sizes`` divides the CPU time of the table of sizes by that of the reference check.
+``--validate`` does so for TLC's validation of that check's counterexample, and fails above 2.
 ``--lost-message`` does so for the table of ``synchronous`` with one lost message.
 ``--state-sets`` does so for ``--engine full`` in rounds, and fails if a question exceeds its bound.
-``--whole-question`` does the same for all 128 cases of README's bounds, in about half an hour;
+``--whole-question`` does the same for all 128 cases of two samples, in about half an hour;
 ``--without-liars`` for the default methods in rounds; and ``--ordered`` for ``--network ordered``.
 ``--late-crash`` does so for ``poqi simulate`` until it finds that a late crash breaks agreement.
 """
@@ -70,7 +71,7 @@ COMMANDS = (
 )
 """The commands to measure."""
 
-README = "check -n 4 -f 1 --samples 2 --network rounds"
+REFERENCE = "check -n 4 -f 1 --samples 2 --network rounds"
 
 SIZES = "check -n 3-7 -f 1-3"
 
@@ -102,10 +103,10 @@ CHANGES = {
         *("--network partially-synchronous", "--property termination"),
     ),
 }
-"""Profile -> the options that are added to README's check; a later option replaces an earlier."""
+"""Profile -> the options that are added to the reference check; a later one replaces an earlier."""
 
 NEARBY = (
-    *(f"{README} --profile {name} {change}" for name in CHANGES for change in CHANGES[name]),
+    *(f"{REFERENCE} --profile {name} {change}" for name in CHANGES for change in CHANGES[name]),
     f"check -n 4 -f 1 {LOSSY}",
     f"check -n 4 -f 1 --profile synchronous {LOSSY}",
     "check -n 4 -f 1 --profile literal",
@@ -114,11 +115,11 @@ NEARBY = (
 )
 
 MOST_TIMES = 3.5
-"""A nearby question counts as quick within so many times the CPU time of README's check."""
+"""A nearby question counts as quick within so many times the CPU time of the reference check."""
 
 
 class TimedQuestion(NamedTuple):
-    """A question, its verdict, and the most CPU time in units of README's check."""
+    """A question, its verdict, and the most CPU time in multiples of the reference check."""
 
     options: str
     verdict: str
@@ -138,7 +139,7 @@ STATE_SETS = (
 """Questions for ``--engine full`` in rounds."""
 
 WHOLE_QUESTION = TimedQuestion(f"-n 4 --samples 2 {NAMED_SAMPLES}", "holds", 450, mebibytes=2860)
-"""All 128 cases of README's bounds, within 3 GB."""
+"""All 128 cases of four nodes, one liar and two samples, within 3 GB."""
 
 WITHOUT_LIARS = (
     TimedQuestion(
@@ -161,7 +162,7 @@ ORDERED = (
 
 LATE_CRASH = "simulate -n 4 -f 1 --fault crash --samples 8 --property agreement --workers 1 --json"
 LATE_CRASH_BOUND = 15
-"""The most CPU time until the violation, in multiples of README's check; a median of five seeds."""
+"""The most CPU time until the violation, in multiples of the reference check (median of five)."""
 
 COMPARED = (("AAA?", 1),)
 """Test cases for the ``full`` and ``reduced`` engines: ``(pattern, number of views)``."""
@@ -250,18 +251,18 @@ def compare_with_release(old_python: str, commands: Sequence[str], repeats: int)
 
 def count_quick_questions(unit_python: str, questions: Sequence[str]) -> None:
     """Ask each question once, in one process; the cache begins with the proof of hardened."""
-    print(f"{'unit, s':>8}{'ratio':>7}{'open':>6}  command")
+    print(f"{'ref., s':>8}{'ratio':>7}{'open':>6}  command")
     quick = 0
     with TemporaryDirectory() as folder, TemporaryDirectory() as other:
         time_command(sys.executable, "check -n 4 -f 1 --samples 2 --profile hardened", folder)
-        time_unit = partial(time_command, unit_python, f"{README} --workers 1", other)
+        time_unit = partial(time_command, unit_python, f"{REFERENCE} --workers 1", other)
         time_unit()  # This fills its cache.
         before = time_unit().cpu
         for arguments in questions:
             # That limit is in wall time, so it leaves room for a busy machine.
             limits = f"--workers 1 --max-seconds {2 * MOST_TIMES * before}"
             timing = time_command(sys.executable, f"{arguments} {limits} --json", folder)
-            # A machine's speed can drift, so the unit is measured before and after each question.
+            # A machine's speed can drift, so the reference is timed before and after each question.
             after = time_unit().cpu
             unit, before = (before + after) / 2, after
             report = json.loads(timing.printed)
@@ -270,22 +271,28 @@ def count_quick_questions(unit_python: str, questions: Sequence[str]) -> None:
             quick += not undetermined and timing.cpu <= MOST_TIMES * unit
             cells = f"{unit:8.1f}{timing.cpu / unit:7.1f}{undetermined:6}"
             print(f"{cells}  poqi {arguments}", flush=True)
-    print(f"{quick} of {len(questions)} have all verdicts within {MOST_TIMES} units")
+    print(f"{quick} of {len(questions)} have all verdicts within a ratio of {MOST_TIMES}")
+
+
+def in_references(seconds: float, reference: float) -> str:
+    """Return ``seconds`` in words, as a multiple of the time of the reference check."""
+    return f"{seconds / reference:.1f} times the reference check ({reference:.1f} s)"
 
 
 def time_table_of_sizes(command: str) -> None:
-    """Print the CPU time of a table of sizes beside README's check, each with an empty cache."""
+    """Print the CPU time of a table of sizes and of the reference check, with empty caches."""
     before, table, after = (
-        measure_first_time(sys.executable, arguments)[0] for arguments in (README, command, README)
+        measure_first_time(sys.executable, arguments)[0]
+        for arguments in (REFERENCE, command, REFERENCE)
     )
     unit = (before + after) / 2
-    print(f"poqi {command}: {table:.1f} s, {table / unit:.1f} times README's check ({unit:.1f} s)")
+    print(f"poqi {command}: {table:.1f} s, {in_references(table, unit)}")
 
 
 def time_questions(shared: str, questions: Sequence[TimedQuestion], words: str) -> None:
     """Print the CPU time of each question beside its bound, with an empty cache and one worker."""
-    print(f"{'unit, s':>8}{'ratio':>7}{'bound':>7}{'states':>9}{'MiB':>7}  {'verdict':<14}options")
-    before, _ = measure_first_time(sys.executable, README)
+    print(f"{'ref., s':>8}{'ratio':>7}{'bound':>7}{'states':>9}{'MiB':>7}  {'verdict':<14}options")
+    before, _ = measure_first_time(sys.executable, REFERENCE)
     missed = []
     for options, verdict, bound, mebibytes in questions:
         if words not in options:
@@ -293,7 +300,7 @@ def time_questions(shared: str, questions: Sequence[TimedQuestion], words: str) 
         arguments = f"check -f 1 {shared} --workers 1 --max-memory {mebibytes} --json {options}"
         with TemporaryDirectory() as folder:
             timing = time_command(sys.executable, arguments, folder)
-        after, _ = measure_first_time(sys.executable, README)
+        after, _ = measure_first_time(sys.executable, REFERENCE)
         unit, before = (before + after) / 2, after
         report = json.loads(timing.printed)
         cells = f"{unit:8.1f}{timing.cpu / unit:7.1f}{bound:7}{report['states']:9,}"
@@ -321,35 +328,35 @@ def time_first_violation(seed: int, most_seconds: float) -> tuple[float, int | N
 
 
 def time_late_crash() -> None:
-    """Print how soon random runs find the flaw of a late crash, beside README's check."""
-    print(f"{'unit, s':>8}{'ratio':>7}{'seed':>6}  first violation")
+    """Print how soon random runs find the flaw of a late crash, beside the reference check."""
+    print(f"{'ref., s':>8}{'ratio':>7}{'seed':>6}  first violation")
     ratios = []
-    before, _ = measure_first_time(sys.executable, README)
+    before, _ = measure_first_time(sys.executable, REFERENCE)
     for seed in range(1, 6):
         seconds, number = time_first_violation(seed, 2 * LATE_CRASH_BOUND * before)
-        after, _ = measure_first_time(sys.executable, README)
+        after, _ = measure_first_time(sys.executable, REFERENCE)
         unit, before = (before + after) / 2, after
         ratios.append(float("inf") if number is None else seconds / unit)
         found = "none" if number is None else f"run {number}"
         print(f"{unit:8.1f}{seconds / unit:7.1f}{seed:6}  {found}", flush=True)
-    print(f"median: {median(ratios):.1f} times README's check")
+    print(f"median: {median(ratios):.1f} times the reference check")
     if median(ratios) > LATE_CRASH_BOUND:
         sys.exit(f"the median may be at most {LATE_CRASH_BOUND}")
 
 
 def time_validation(repeats: int) -> None:
-    """Print the median CPU time of validating README's trace, beside the check that finds it."""
+    """Print the median CPU time of validating a trace, beside the reference check that finds it."""
     checks, validations = [], []
     for _ in range(repeats):
         with TemporaryDirectory() as folder:
-            compile_bytecode(sys.executable, README, folder)
-            checks.append(time_command(sys.executable, f"{README} --trace out.json", folder).cpu)
+            compile_bytecode(sys.executable, REFERENCE, folder)
+            checks.append(time_command(sys.executable, f"{REFERENCE} --trace out.json", folder).cpu)
             timing = time_command(sys.executable, "trace validate out.json --json", folder)
         if json.loads(timing.printed)["verdict"] != "confirmed":
-            sys.exit(f"TLC does not confirm README's trace: {timing.printed.decode()}")
+            sys.exit(f"TLC does not confirm the counterexample: {timing.printed.decode()}")
         validations.append(timing.cpu)
     unit, spent = median(checks), median(validations)
-    print(f"trace validate: {spent:.1f} s, {spent / unit:.1f} times README's check ({unit:.1f} s)")
+    print(f"trace validate: {spent:.1f} s, {in_references(spent, unit)}")
     if spent > 2 * unit:
         sys.exit("the validation may take at most twice as long as the check")
 
@@ -382,10 +389,10 @@ def main() -> None:
     parser.add_argument("--beside", metavar="PYTHON", help="the Python of another installation")
     parser.add_argument("--repeats", type=int, default=1, help="runs with --beside or --validate")
     parser.add_argument("--only", metavar="WORDS", default="", help="time only these commands")
-    parser.add_argument("--nearby", action="store_true", help="ask questions near README's check")
+    parser.add_argument("--nearby", action="store_true", help="vary the reference check")
     parser.add_argument("--sizes", action="store_true", help="time the table of sizes")
     parser.add_argument("--lost-message", action="store_true", help="time a table with one loss")
-    parser.add_argument("--validate", action="store_true", help="time TLC on README's trace")
+    parser.add_argument("--validate", action="store_true", help="time TLC on a counterexample")
     parser.add_argument("--state-sets", action="store_true", help="time the engine full in rounds")
     parser.add_argument("--whole-question", action="store_true", help="the same, for 128 cases")
     parser.add_argument("--without-liars", action="store_true", help="time the default in rounds")

@@ -4,9 +4,9 @@
     python benchmarks/repair.py --only "no lock"
     python benchmarks/repair.py --beside OLD/.venv/bin/python
 
-Each check has a patched copy of ``poqi_core``, an empty cache and one worker.  The unit of time is
-README's check.  The script fails if a verdict is wrong, a trace does not replay, or the repair
-takes over 400 units or 3 GiB.
+Each check has a patched copy of ``poqi_core``, an empty cache and one worker.  Times are also given
+as multiples of the reference check of ``check.py``.  The script fails if a verdict is wrong, a
+trace does not replay, or the repair takes over 400 times as long as that check, or over 3 GiB.
 
 With ``--beside``, it compares the CPU time of two installations instead, in turns, on four cases:
 one for each place of the liar.  The cases of an installation share one cache, since a check of all
@@ -23,7 +23,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
-from check import README, Timing, measure_first_time, time_command
+from check import REFERENCE, Timing, measure_first_time, time_command
 
 PATCH = Path(__file__).resolve().parents[1] / "docs" / "guide" / "repair.patch"
 
@@ -77,11 +77,11 @@ def measure(ablation: Ablation | None) -> bool:
     if ablation is not None:
         options = f"--abstract rewards,heard --property {ablation.violates}"
         options += f" --predictions {ablation.case} --adversary-labels 2 --trace out.itf.json"
-    before, _ = measure_first_time(sys.executable, README)
+    before, _ = measure_first_time(sys.executable, REFERENCE)
     with TemporaryDirectory() as folder:
         build_core(folder, ablation)
         timing = time_command(sys.executable, f"{CHECK} {options}", folder)
-        unit = (before + measure_first_time(sys.executable, README)[0]) / 2
+        unit = (before + measure_first_time(sys.executable, REFERENCE)[0]) / 2
         report = json.loads(timing.printed)
         found = ", ".join(f"{one['property']} {one['summary']}" for one in report["results"])
         if ablation is None:
@@ -143,7 +143,7 @@ def main() -> None:
         compare(str(Path(options.beside).absolute()), [""] if options.all_cases else CASES)
         return
     lines = {"the repair": None, **{ablation.name: ablation for ablation in ABLATIONS}}
-    print(f"{'unit, s':>8}{'CPU s':>8}{'ratio':>7}{'states':>9}{'MiB':>7}")
+    print(f"{'ref., s':>8}{'CPU s':>8}{'ratio':>7}{'states':>9}{'MiB':>7}")
     chosen = [name for name in lines if options.only in name]
     if missed := [name for name in chosen if not measure(lines[name])]:
         sys.exit(f"over a bound, or without the right verdict: {', '.join(missed)}")

@@ -6,8 +6,8 @@
     python benchmarks/soak.py tests/refuters -n 2        # other options go to pytest
 
 A test names its sizes with ``tests/soaking.py``.  In a folder, the script takes the test files that
-do so, and those that draw their examples with Hypothesis or with the refuters' ``trials``.  It goes
-on after a failure, and lists all failures at the end.
+do so, and those that draw their examples with Hypothesis or with ``trials``, as the random
+tests in ``tests/refuters`` do.  It goes on after a failure, and lists all failures at the end.
 """
 
 import argparse
@@ -21,11 +21,11 @@ from pathlib import Path
 
 TESTS = Path(__file__).parent.parent / "tests"
 CAN_GROW = re.compile(r"^from (tests\.soaking|hypothesis) import |\btrials\(", re.MULTILINE)
-"""Pattern that finds, in a test file, a size or a seed that a soak changes."""
+"""Pattern that finds, in a test file, a size or a seed that this script changes."""
 
 
 def selected(path: str) -> list[str]:
-    """Return the test files in a folder that a soak changes; a file or a test stands for itself."""
+    """Return a folder's test files that can grow; a file or a test stands for itself."""
     if not Path(path).is_dir():
         return [path]
     files = sorted(Path(path).rglob("test_*.py"))
@@ -33,14 +33,14 @@ def selected(path: str) -> list[str]:
 
 
 def main() -> int:
-    """Run the soak, and return pytest's exit status."""
+    """Run the tests, and return pytest's exit status."""
     parser = argparse.ArgumentParser(
         usage="%(prog)s [--seed SEED] [FOLDER | FILE | FILE::TEST ...] [OPTIONS OF PYTEST]",
         description=__doc__,
         formatter_class=argparse.RawTextHelpFormatter,
         allow_abbrev=False,
     )
-    parser.add_argument("--seed", type=int, help="the seed of an earlier soak, to repeat it")
+    parser.add_argument("--seed", type=int, help="the seed of an earlier run, to repeat it")
     arguments, others = parser.parse_known_args()
     # As a positional argument, the paths would take the value of an option, such as 2 of "-n 2".
     paths = list(takewhile(lambda word: not word.startswith("-"), others))
@@ -50,7 +50,7 @@ def main() -> int:
         parser.error(f"no test in {' '.join(paths)} has a larger size or draws seeds")
     # TLC and numpy take seeds of 31 bits, and the tests count up from this one.
     seed = secrets.randbits(30) if arguments.seed is None else arguments.seed
-    print(f"soak with the seed {seed}", flush=True)
+    print(f"larger sizes, with the seed {seed}", flush=True)
     command = [sys.executable, "-m", "pytest", "-q", "-rfEs", "-m", ""]
     command += ["--continue-on-collection-errors", f"--hypothesis-seed={seed}"]
     environment = os.environ | {"POQI_SOAK": str(seed), "PYTHONHASHSEED": str(seed)}

@@ -9,10 +9,11 @@ and fails if ``--dask`` takes more than 1.3 times the wall time of ``--workers 2
 
 The other two search the chunks of 1, 8 and 32 workers, one after the other, in CPU time.  The
 estimate gives each chunk to the worker that is free first, after the part that only one process
-does.  It leaves out the transport, the memory, and the tests after a ``holds``.  README's whole
-question takes two hours.  With ``--sample``, only so many chunks of one worker are searched, and a
-chunk of n cases is taken to cost as much as their first n.  With ``--cases``, they are cut short,
-and each further case is taken to cost as much as one of their later half.
+does.  It leaves out the transport, the memory, and the tests after a ``holds``.  ``whole-question``
+checks total order in all 128 cases of four nodes, one liar and two samples, and takes two hours.
+With ``--sample``, only so many chunks of one worker are searched, and a chunk of n cases is taken
+to cost as much as their first n.  With ``--cases``, they are cut short, and each further case is
+taken to cost as much as one of their later half.
 """
 
 import argparse
@@ -45,7 +46,7 @@ ONE_VIEW = (
     "check -n 4 -f 1 --samples 2 --views 1 --network rounds --reading name_sample=yes "
     "--property total-order --engine full --json"
 )
-"""README's 128 cases, cut to one view."""
+"""The 128 cases of four nodes, one liar and two samples, cut to one view."""
 
 MOST_RATIO = 1.3
 
