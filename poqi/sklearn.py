@@ -62,7 +62,7 @@ class RobustVotingClassifier(VotingClassifier):
     """
 
     voting = "hard"
-    weights: GivenWeights | None = None  # Classifiers that earlier releases pickled have none.
+    weights: GivenWeights | None = None  # A pickled classifier may lack this field.
     flatten_transform = False
 
     def __init__(

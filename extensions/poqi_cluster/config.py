@@ -302,7 +302,7 @@ class NodeFile(Struct, frozen=True, omit_defaults=True):
         token: the token that clients must send.
         key: the private Ed25519 key with which the node signs.
         has_journal: True if the folder was created with a journal.  A missing journal then counts
-            as lost, and the node must not start.  PoQI 0.1 created folders without a journal.
+            as lost, and the node must not start.  A folder of PoQI 0.1 may have no journal.
         listen: the host, the port, or both, at which the node listens for other nodes.  By default,
             the node listens at its address in ``cluster.toml`` (:mod:`.sockets`).
         listen_http: the host, the port, or both, at which the node listens for clients.  By

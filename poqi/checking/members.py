@@ -118,7 +118,7 @@ def find_model(name: str, trace: OwnTrace) -> Own:
     Raises:
         CommandError: the trace does not describe a change.
     """
-    # Earlier releases stored the options only as part of the command.
+    # A stored trace may have the options only as part of the command.
     stored = trace.command if trace.protocol == CHANGE_OF_MEMBERS else trace.protocol
     try:
         models = [model_of_change(case) for case in read_membership_change(stored).list_cases()]

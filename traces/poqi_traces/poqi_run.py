@@ -113,7 +113,7 @@ class PoqiRun(Execution, OngoingRun[Delivery, RecordedStep]):
         if difference is not None:
             raise DepartureError(self.length, difference)
         for name, violation in self.violations().items():
-            # Traces of 0.10.0 do not say that their loop was tested.
+            # A stored trace may not say that its loop was tested.
             as_stored = violation.conjunct.removesuffix(ONLY_TESTED)
             if breach not in (Breach(name, *violation), Breach(name, as_stored, violation.nodes)):
                 reason = f"in the replay {name} is violated: {violation.conjunct}"

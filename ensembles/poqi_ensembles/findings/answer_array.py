@@ -18,7 +18,7 @@ _Array = TypeVar("_Array", AgreedAnswers, NDArray[np.float64])
 class AnswerArray(np.ndarray[tuple[int, ...], np.dtype[np.int64 | np.bool_]]):
     """Array with a dtype such as int64, whose elements come out as Python's own, such as ``int``.
 
-    Programs rely on that, as ``answers`` was an array of objects up to 0.6: ``json`` refuses
+    Programs that use ``answers`` rely on that: ``json`` refuses
     NumPy's scalars, ``sqlite3`` stores them as bytes, and ``answers[0] is True`` would be false.
     Arithmetic and comparisons give plain arrays.
     """

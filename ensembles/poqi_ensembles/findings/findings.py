@@ -119,7 +119,7 @@ class VoteFindings:
     label_match: LabelMatch | None = None
 
     def __setstate__(self, state: dict[str, object]) -> None:
-        # Earlier releases stored the votes as predictions.
+        # A pickle may have the votes under the name ``predictions``.
         vars(self).update({"votes": state.get("predictions")}, **state)
 
     @cached_property
@@ -210,7 +210,7 @@ class VoteFindings:
         """
         is_tie = self._certainty.is_tie.reshape(self.labels.shape)
         if self.evidence is None:
-            rules = self.decided_by or [""] * self.labels.size  # The first release stored none.
+            rules = self.decided_by or [""] * self.labels.size  # A pickle may have none.
             by_rewards = [rule in _BY_REWARDS for rule in rules]
             return is_tie & np.array(by_rewards, dtype=np.bool_).reshape(self.labels.shape)
         return is_tie & self.voted

@@ -85,7 +85,7 @@ class TrueLabels(NamedTuple):
         meaning: how the labels were converted to ``values``; empty if they name or number the
             classes as the models do.
         without_output: the number of further true labels, whose samples are in no output.
-        match: how the labels have met the samples; None in a result of an earlier release.
+        match: how the labels have met the samples; None if a stored result lacks it.
         has_row: whether each sample has met a row; None if all have.
         other_order: the advice to match by position, if row numbers may have passed for ids.
     """

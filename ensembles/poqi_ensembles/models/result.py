@@ -38,7 +38,7 @@ class AskedModels:
     prompts: Mapping[str, str] = field(default_factory=dict)
 
     def __setstate__(self, state: dict[str, object]) -> None:
-        # A result that release 0.4.0 has stored knows only its files.
+        # A stored result may know only its files.
         vars(self).update({"cached": {}, "preparation": {}, "arrays": {}, "prompts": {}}, **state)
 
     @property

@@ -66,7 +66,7 @@ class EarlierRuns:
 
     def load(self, method: AnyMethod, setting: RunSetting) -> Measurement | None:
         """Return a run, with an empty ``right``; None if there is none, or its file is damaged."""
-        if self._digest is None:  # Earlier releases took only files of poqi paper outputs.
+        if self._digest is None:  # Such runs exist only for files of poqi paper outputs.
             return None
         protocol = method if isinstance(method, ProtocolMethod) else self._with_baselines
         rule = method.name if isinstance(method, BaselineMethod) else "poqi"
@@ -85,7 +85,7 @@ class EarlierRuns:
 
     def _path(self, protocol: ProtocolMethod, setting: RunSetting) -> Path:
         case = protocol.title, setting.attacker.title, setting.liars, setting.seed
-        # PoQI 0.3 saved results of ``outcome=vote`` under the name that now means the plurality.
+        # Files of PoQI 0.3 have ``outcome=vote`` under the plain name, so plurality needs its own.
         outcome = ["plurality"] if protocol.readings.outcome == "plurality" else []
         key = self._digest, self._outputs.samples, *case, *outcome
         return self._folder / f"{sha256(repr(key).encode()).hexdigest()}.json"

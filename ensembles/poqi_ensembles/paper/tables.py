@@ -353,7 +353,7 @@ def _every_attack(result: DataSetResult, rows: Sequence[_Row]) -> Iterator[_Tabl
 
 
 def _format_way(runs: Sequence[Measurement], way: str) -> str:
-    """Format the share of a way to decide; a dash if an earlier release did not count it."""
+    """Format the share of a way to decide; a dash if a stored run lacks the count."""
     if any(way not in run.decided_by for run in runs):
         return "-"
     return _percent([run.decided_by[way] for run in runs])

@@ -193,7 +193,7 @@ class HistoryKeeper:
             while await self._transfer.fetch():
                 self._heads.answer()
                 await self._transfer.complete_tiles()
-            await self._transfer.complete_tiles()  # PoQI 0.5 has skipped entries without this.
+            await self._transfer.complete_tiles()  # A stored history may lack some tiles.
 
     async def sign_all(self) -> None:
         """Try for a moment to get a checkpoint of all entries so far."""

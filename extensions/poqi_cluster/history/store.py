@@ -265,7 +265,7 @@ class HistoryFile:
             return bisect_left(range(extent.size), True, extent.first_leaf, key=ends_later)
 
     def limits(self) -> tuple[LimitsPeriod, ...]:
-        """Return the limits that the node has had, in order; PoQI 0.5 has not noted them."""
+        """Return the limits that the node has had, in order; a file of PoQI 0.5 has none."""
         with self._errors():
             if not self._number("SELECT count(*) FROM sqlite_master WHERE name = 'limits'"):
                 return ()

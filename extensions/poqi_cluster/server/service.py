@@ -163,7 +163,7 @@ class Service:
     def _keep_address(self, before: NodeFolder) -> None:
         """Preserve the node's listening address across a membership change.
 
-        In earlier releases, operators set this address by editing the node's copy of
+        An operator may have set this address by editing the node's copy of
         ``cluster.toml``.  A membership change overwrites that file, which would lose the edit.  So
         this method copies an edited address to ``node.toml``.
 

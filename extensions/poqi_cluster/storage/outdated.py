@@ -10,7 +10,7 @@ from poqi_common.fileio import write_file
 
 OUTDATED = "journal.outdated"
 """Name of the mark.  Its first line is the node's public key in hex.  The second says what has
-shown the journal to be old; PoQI 0.7.0 wrote none, and believed any single peer."""
+shown the journal to be old; a mark of PoQI 0.7.0 lacks it, and may rest on a single peer's word."""
 
 _FINDING = (
     "other nodes have messages that this node signed but that its journal lacks: the journal is an "

@@ -77,7 +77,7 @@ class _About(NamedTuple):
     """The content of ``search.json``.
 
     Attributes:
-        python: the version of Python, whose bytecode is hashed; empty up to PoQI 0.5.1.
+        python: the version of Python, whose bytecode is hashed; a stored file may lack it.
         protocol, definition, reached: the hashes in the :class:`.ProtocolHash`.
         read: path -> digest, of each further file that the protocol has imported or read.
         facts: what the checker had learnt about the protocol when the search began.

@@ -27,7 +27,7 @@ class ProtocolHash(NamedTuple):
             define several protocols, for example with three nodes and with five.
         reached: hash of the code and the values that these use in turn, such as an imported
             function or a constant; empty if there are none.
-        with_paths: ``definition`` and ``reached`` as releases up to 0.5.1 computed them, with the
+        with_paths: ``definition`` and ``reached`` as checkpoints up to 0.5.1 have them, with the
             absolute paths of modules and files.
         files: the files of the modules in which those were found.
         folder: the folder of the file that defines the first process.

@@ -90,7 +90,7 @@ class Accuracy(NamedTuple):
         differing: the shares of all samples for which two honest nodes get different labels.
         vote_seconds: the time of the vote, without this comparison.
         against_majority: the test of the sum over the honest nodes.  It and ``at_nodes`` are None
-            in the results of releases that did not have them.
+            in stored results that lack them.
     """
 
     of_models: tuple[float, ...]

@@ -524,7 +524,7 @@ def _from_text(hint: object, text: Json, path: str) -> object:
         read, expected = lambda text: hint(_whole_number(text)), f"flags of {hint.__name__}"
     elif isinstance(hint, type) and issubclass(hint, Enum):
         members = {_spelled(member): member for member in hint}
-        # Up to 0.20.0, a member was written by its value also if not all values are texts.
+        # A file up to 0.20.0 names a member by its value, also if not all values are texts.
         known = {str(member.value): member for member in hint} | members
         if isinstance(text, str) and text in known:
             return known[text]

@@ -202,7 +202,7 @@ def _answer(signed: SignedPrediction, in_letters: bool) -> str:
 def node_in_words(node: int, run: Run) -> str:
     """Return the number of a node, with its fault if it has one: ``1``, ``0 (Byzantine)``.
 
-    In traces of earlier versions, a faulty node can run as two copies.  The second copy of node 0
+    In a stored trace, a faulty node can run as two copies.  The second copy of node 0
     is shown as ``0'``.
     """
     if node in run.honest:
@@ -560,7 +560,7 @@ def _prepared(config: Config, log: BallotLog, then: Candidate | None) -> Iterato
     if then is None:
         then = Candidate(now.evidence)
         yield f"prepares evidence {evidence_in_words(now.evidence)} in ballot {log.ballot}"
-    elif then.evidence != now.evidence:  # Nodes of older versions could prepare several.
+    elif then.evidence != now.evidence:  # In a stored trace, a node may prepare several.
         then = Candidate(now.evidence)
     if now.committed and not then.committed:
         yield _commits(config, evidence)

@@ -32,7 +32,7 @@ def in_terms_of_answers(
     A true label that is none of the models' classes only gets the type of their answers.
     """
     typed = in_type_of_answers(inputs.truth, held.values(), classes)
-    if not held:  # Release 0.4.0 has stored none.
+    if not held:  # A stored result may hold no answers.
         return typed
     request = ReadRequest(classes=(*classes,))
     files = files_of(paths, held, inputs, request)

@@ -82,10 +82,10 @@ class CalledModel(AnsweringModel):
         """Return the columns that the model takes.  It is loaded if nothing else tells them."""
         if self._features is None:
             saved = self._file.about.get("features")
-            # Release 0.7 has not noted whether the model is an estimator.
+            # A stored note may not say whether the model is an estimator.
             if isinstance(saved, dict) and "is_estimator" in saved and not self._may_have_changed:
                 names, width = cast("list[str]", saved["names"]), cast("int", saved["width"])
-                # Releases up to 0.11 have not noted the parameters of a network.
+                # A stored note may lack the parameters of a network.
                 parameters = saved.get("parameters", None if self._is_network() else [])
                 self._features = Features(
                     tuple(names),
@@ -193,7 +193,7 @@ class CalledModel(AnsweringModel):
     def _keys(self, inputs: InputSet, *, is_former: bool) -> Sequence[bytes]:
         """Return the hashes of the inputs, or of what an estimator gets from a table.
 
-        Releases up to 0.7 have changed such cells, and have kept the answers under the first.
+        A cache of a release up to 0.7 has answers to changed cells, under the inputs' hashes.
         """
         keys = hashes = inputs.former_hashes() if is_former else inputs.hashes
         if inputs.frame is not None and self.features().is_estimator:
@@ -223,7 +223,7 @@ class CalledModel(AnsweringModel):
         weights = self._weights.digest(files) if self._weights else None
         if weights is not None and (not weights or about.get("weights", weights) != weights):
             return True
-        # Releases up to 0.8 have not noted the type of an estimator's labels.
+        # A stored note may lack the type of an estimator's labels.
         is_estimator = self._form == "joblib" or (self._form == "function" and about.get("kind"))
         is_old = self._file.has_old_preparation or bool(
             is_estimator and about and "labels" not in about

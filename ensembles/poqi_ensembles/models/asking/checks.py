@@ -38,7 +38,7 @@ from poqi_runner.errors import DataError, setting
 from poqi_runner.provenance import Note
 
 _OWN_DECISION = 2
-"""Version of how estimators and ONNX files answer; release 0.4.0 took the highest score."""
+"""Version of how estimators and ONNX files answer; without it, a cache has the highest score."""
 
 
 class Outlook(NamedTuple):
@@ -78,7 +78,7 @@ def identity_of(model: object, options: RunOptions) -> Note | None:
     if form in ("onnx", "joblib"):
         identity["rules"] = _OWN_DECISION
     if form == "onnx" and ModelAddress.of(model).options:
-        identity["has_steps"] = True  # Release 0.5 ignored them.
+        identity["has_steps"] = True  # Cached answers without this mark ignore the options.
     if form in ("function", "torchvision", "onnx") and options.prepare:
         if callable(options.prepare):
             return None

@@ -22,7 +22,7 @@ def rival_of(author: Author, about: Note) -> str:
     assert isinstance(known, dict)
     if not author.answered:
         return ""
-    # Release 0.5 has noted only the last reply's model, followed by its fingerprint.
+    # A note of release 0.5 has only the last reply's model, followed by its fingerprint.
     earlier = "" if known else str(about.get("served_as", ""))
     if earlier and not f"{earlier} ".startswith(f"{author.answered} "):
         return earlier

@@ -38,7 +38,7 @@ REQUESTS = "requests"
 """Key in the note about a chat model under which release 0.7 has the ``keys``, in hex."""
 
 _PREPARED_RIGHTLY = (0, 6)
-"""First release that has prepared all images rightly."""
+"""Cached answers from before this release may be to wrongly prepared images."""
 
 _MOST_CHARACTERS = 1 << 22
 """Size above which replies are kept as JSON, since an array pads each text to the longest."""
@@ -270,7 +270,7 @@ def answers_in(
         said = [None if one == "" or one != one else one for one in values.tolist()]
     pairs = [*zip(keys, said, strict=True)]
     if about.get("kind") == "texts" and AUTHORS not in about:
-        # Release 0.5 has stored an error with the status 200 as an empty reply.
+        # In a file without authors, an empty reply may be an error with the status 200.
         pairs = [(key, answer) for key, answer in pairs if answer is not None]
     return {one: answer for one, answer in pairs if one != UNANSWERED}
 

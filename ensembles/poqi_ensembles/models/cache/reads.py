@@ -183,7 +183,7 @@ def _is_same(path: Path, stamp: Json) -> bool:
     status = _status(path)
     if not status or not isinstance(stamp, list):
         return _stamp(path, status) == stamp
-    if status[: len(stamp)] == stamp[:3]:  # Release 0.4.0 has only the first two numbers.
+    if status[: len(stamp)] == stamp[:3]:  # A stamp may have only the first two numbers.
         return True
     with suppress(OSError):
         return bool(stamp[3:]) and status[0] == stamp[0] and digest(path) == stamp[3]

@@ -58,7 +58,7 @@ _ZERO = ("0", "0.0")
 
 
 class _Entry(NamedTuple):
-    """One line of the log.  The ``alias`` is None if it is unknown; release 0.7 has noted none."""
+    """One line of the log.  The ``alias`` is None if it is unknown, or the line lacks it."""
 
     voter: str
     alias: str | None
@@ -160,7 +160,7 @@ class CachedReplies(CachedAnswers):
         trimmed cells, which is not worth paying for again.
         """
         for former in inputs.former:
-            # Release 0.5 has offered a prompt only the columns of the input itself.
+            # In a key of release 0.5, a prompt has only the columns of the input itself.
             for view in (replace(former, columns={}, prompted=()), former):
                 for position, content in enumerate(view.hashes):
                     if (key := _former_key(self._model, content)) in self.answers:
@@ -196,7 +196,7 @@ class CachedReplies(CachedAnswers):
         new = {key: said for key, said in self.answers.items() if key not in self._logged}
         if new or (self.answers and _logged_part(self.about) != self._logged_about):
             self._write_line(new)
-        if self._saved:  # Release 0.7 may have filled it with the replies of another alias.
+        if self._saved:  # A file of release 0.7 may have the replies of another alias.
             saved = answers_in(self._saved, self.about, keys_in(self._saved))
             self._saved = self._saved if saved.items() <= self.answers.items() else None
         return self._save_rows(inputs, keys)
@@ -222,7 +222,7 @@ def keep_replies(path: Path) -> None:
         note, arrays = read_outputs(file)
         model, about = cast("Note", note["model"]), about_in(note)
         if "keys" not in arrays and "system" in address_of(str(model["name"])).options:
-            continue  # Releases up to 0.7 have sent this option to the server, as another request.
+            continue  # With this option, a file without keys answers another request.
         keys, by_input = keys_in(arrays), "keys" not in arrays and REQUESTS not in about
         if by_input:
             keys = [key if key == UNANSWERED else _former_key(model, key) for key in keys]

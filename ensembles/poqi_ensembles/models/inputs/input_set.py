@@ -120,7 +120,7 @@ class InputSet(Mapping[str, str | bytes]):
         return {**vars(self), "cells": cells, **left_out}
 
     def __setstate__(self, state: dict[str, object]) -> None:
-        vars(self).update({"columns": {}}, **state)  # Release 0.5 has stored none.
+        vars(self).update({"columns": {}}, **state)  # A pickle may lack the columns.
 
     def for_previews(self) -> "InputSet":
         """Return the inputs without the user's own tensors, table or loader, for a report."""
@@ -252,7 +252,7 @@ class InputSet(Mapping[str, str | bytes]):
         return self._hashes(of_loop=self.loop is not None)
 
     def former_hashes(self) -> list[bytes]:
-        """Return the hashes of release 0.10, which wrote out the arrays in a data set's records."""
+        """Return the hashes in caches of release 0.10, which spell out the arrays in records."""
         is_changed = self.loop and has_arrays(self.cells[0]) and not self.arguments_of(0)[1:]
         return self._hashes(of_loop=False) if is_changed else self.hashes
 

@@ -47,7 +47,7 @@ def inputs_of_records(
 
     found, former = with_inputs_in(used), []
     if leaks.suspected and columns.needs.prompts:
-        # Release 0.5 has withheld no column, and 0.6 every suspected one.
+        # Caches of release 0.5 are for all columns, and those of 0.6 for the unsuspected ones.
         former = [free, [one for one in free if one not in leaks.suspected]]
     return replace(
         found,
