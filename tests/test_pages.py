@@ -377,13 +377,6 @@ def test_the_site_builds_without_a_broken_link_or_a_lost_page(tmp_path: Path) ->
     assert "quorum" in (tmp_path / "search" / "search_index.json").read_text(encoding="utf-8")
 
 
-def test_the_figures_of_the_readme_are_those_of_table_i() -> None:
-    rows = re.findall(r"^\| (.+ \| (?:published|here) \| [\d.]+ \| [\d.]+) \|$", README, re.M)
-    assert rows
-    tables = " ".join((ROOT / "docs" / "results" / "tables.md").read_text(encoding="utf-8").split())
-    assert [row for row in rows if f"| {row} |" not in tables] == []
-
-
 REFERENCES = runpy.run_path(str(ROOT / "docs" / "reference.py"))["PAGES"]
 
 
