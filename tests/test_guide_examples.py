@@ -23,7 +23,7 @@ from tests.screens import assert_answer_is_on_screen
 from tests.soaking import scaled
 from tests.spec.helpers import tlc
 from tests.test_edited_rules import CORE
-from tests.test_pages import ROOT, is_shown, list_sessions
+from tests.test_pages import ROOT, assert_is_drawn_as, is_shown, list_sessions
 
 CHECKING, COUNTEREXAMPLES, EVALUATING, REPAIR, REWARDS = (
     f"docs/guide/{name}.md"
@@ -137,17 +137,14 @@ def test_each_command_of_a_guide_has_its_output(page: str) -> None:
 
 @pytest.mark.slow
 def test_checking(clone) -> None:
-    assert follow(CHECKING) == [0, 1, 0, 0, 1, 0, 1, 0, 0]
+    assert follow(CHECKING) == [0, 1, 0, 0, 1, 0, 1, 1, 0, 0]
 
 
 @pytest.mark.slow
 @pytest.mark.skipif(bool(tlc.missing()), reason=tlc.missing())
 def test_counterexamples(clone) -> None:
     assert follow(COUNTEREXAMPLES) == [1, 0, 0, 0, 0, 0, 0, 1, 1]
-    picture = "docs/guide/counterexample.svg"
-    assert Path("slide.svg").read_bytes() == (ROOT / picture).read_bytes(), (
-        f"draw it again: poqi show --svg {picture} out.itf.json"
-    )
+    assert_is_drawn_as("counterexample.svg")
 
 
 @pytest.mark.slow

@@ -12,6 +12,7 @@ from pathlib import Path
 
 import pytest
 
+import poqi_traces
 from poqi import Agreement
 from poqi.commands import COMMANDS
 from poqi.main import main
@@ -100,16 +101,34 @@ def test_the_tests_below_run_every_command_of_the_readme() -> None:
     assert len(readme_commands("evaluate")) == 2
 
 
+def saved_by(check: list[str], folder: Path) -> poqi_traces.Trace:
+    """Return the counterexample that a check with these arguments saves."""
+    file = folder / "saved.itf.json"
+    assert main([*check, "--trace", str(file)]) == 1
+    return poqi_traces.read(file)
+
+
+@pytest.fixture(scope="module")
+def pictured_run(tmp_path_factory):
+    """Return the run of the lagging-node flaw that the README's check saves."""
+    return saved_by(*readme_commands("check", "--trace"), tmp_path_factory.mktemp("readme")).run
+
+
 @pytest.mark.slow  # Proves the repaired protocol.
-def test_the_first_command_of_the_readme_shows_the_finding(answer) -> None:
+def test_the_first_command_of_the_readme_shows_the_finding_and_leads_to_its_run(
+    answer, pictured_run, tmp_path: Path
+) -> None:
     (command,) = re.findall(r"&& poqi (.*)\n```", README.split("\n## ")[0])
     status, printed = answer(command.split())
     assert status == 0
+    suggested = shlex.split(printed.splitlines()[-1])[1:]
+    assert saved_by(suggested, tmp_path).run == pictured_run
     printed = " ".join(printed.split())
     assert "--profile paper synchronous" in printed
     assert "agreement violated holds" in printed
     assert "total order violated holds" in printed
     assert "Messages carry no sample number" in printed
+    assert "for sample 0 towards sample 1" in printed  # The guide tells this other run apart.
 
 
 def test_the_readme_finds_the_flaw_and_tries_a_fix(run_as_shown, answer) -> None:
@@ -117,15 +136,29 @@ def test_the_readme_finds_the_flaw_and_tries_a_fix(run_as_shown, answer) -> None
     _, show, draw, replay, _ = readme_commands("out.itf.json")
     statuses, printed = zip(*map(answer, (show, draw, replay)), strict=True)
     assert statuses == (0, 0, 0)
+    assert "](docs/counterexample.svg)" in README
+    assert_is_drawn_as("counterexample.svg")
     assert "Messages carry no sample number" in " ".join(printed[0].split())
     assert run_as_shown("replay out.itf.json --reading") == [1]
 
 
-def test_the_picture_of_the_readme_is_the_run_of_the_timely_liar(tmp_path, monkeypatch) -> None:
-    monkeypatch.chdir(tmp_path)
-    stored = ROOT / "traces" / "examples" / "timely-liar.itf.json"
-    assert main(["show", "--svg", "slide.svg", str(stored)]) == 0
-    assert_is_drawn_as("counterexample.svg")
+@pytest.mark.slow
+@pytest.mark.parametrize("page", [f"docs/guide/{name}.md" for name in GUIDES])
+def test_a_guide_follows_the_run_of_the_readme(page: str, pictured_run, tmp_path: Path) -> None:
+    """A check of another profile or reading shows another flaw."""
+    text = (ROOT / page).read_text(encoding="utf-8")
+    assert re.findall(r"\]\((\S+\.svg)\)", text) == ["../counterexample.svg"]
+    checks = [
+        (command, shown)
+        for command, shown in list_sessions(page)
+        if re.match(r"poqi check (?!.*--(profile|reading))", command)
+        and re.search(r"^agreement +(is )?violated", shown, re.M)
+    ]
+    assert checks
+    for command, shown in checks:
+        trace = saved_by(shlex.split(command)[1:], tmp_path)
+        assert trace.run == pictured_run, command
+        assert f" {trace.steps} steps" in shown, command  # An unsaved run may be left longer.
 
 
 @pytest.mark.slow

@@ -225,7 +225,7 @@ class PaperComparison:
             return ["Next, check the further properties:", f"  {command}"]
         request = build_request(self.published.profile, question, violated[0].name)
         return [
-            f"Next, see why {_spell_out(violated[0].name)} fails, and save the run:",
+            f"Next, find a short run that violates {_spell_out(violated[0].name)}, and save it:",
             f"  {spell_check(request, trace='out.itf.json')}",
         ]
 
