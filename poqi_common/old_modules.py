@@ -172,7 +172,10 @@ MOVED_MODULES: Mapping[str, tuple[str, ...]] = {
 
 MOVED_PACKAGES: Mapping[str, str] = {
     "poqi_checker.actors": "poqi_custom",
+    "poqi_checker.engine.hybrid": "poqi_custom.engine.hybrid",
+    "poqi_checker.engine.waiting_events": "poqi_custom.engine.waiting_events",
     "poqi_checker.examples": "poqi_custom.examples",
+    "poqi_core.ledger": "poqi_cluster.history.ledger",
     **{f"poqi_runner.{name}": f"poqi_ensembles.{name}" for name in _ENSEMBLES.split()},
     **{
         f"poqi_runner.voting.{name}": f"poqi_ensembles.findings.{name}"

@@ -60,7 +60,7 @@ ORDER = {
     "poqi_checker": "safeguards engine symbolic composable question poqi_protocol answer",
     "poqi_checker.poqi_protocol": "plain_search results assumptions adversary monolithic "
     "abstraction compositional conformance proofs evidence planner analyses",
-    "poqi_custom": "processes network steps properties runs search fuzzing proof effort "
+    "poqi_custom": "engine processes network steps properties runs search fuzzing proof effort "
     "saving regression protocol membership examples",
     "poqi_runner": "errors arrays provenance numpy_files votes simulation voting paper",
     "poqi_ensembles": "errors protocol_names formats reading findings report "
@@ -189,8 +189,17 @@ def test_the_core_imports_little_of_the_standard_library_and_nothing_else() -> N
     assert sys.stdlib_module_names >= PURE
 
 
-def test_the_core_does_no_input_or_output_and_keeps_no_global() -> None:
-    for path, tree in trees("poqi_core"):
+LEDGER = Path("extensions/poqi_cluster/history/ledger.py")
+"""Real nodes and a model check run these rules, so they are as pure as the core."""
+
+
+def test_the_ledger_imports_only_the_core_and_what_the_core_may_import() -> None:
+    found = {one.top for one in imports_of("poqi_cluster") if one.path == LEDGER}
+    assert found - PURE == {"poqi_core"}
+
+
+def test_the_core_and_the_ledger_do_no_input_or_output_and_keep_no_global() -> None:
+    for path, tree in [*trees("poqi_core"), (LEDGER, dict(trees("poqi_cluster"))[LEDGER])]:
         for node in ast.walk(tree):
             assert not isinstance(node, ast.Global | ast.Nonlocal), path
             if isinstance(node, ast.Call) and isinstance(node.func, ast.Name):

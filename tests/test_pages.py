@@ -7,14 +7,13 @@ import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from dataclasses import fields
-from importlib import import_module
 from pathlib import Path
 
 import pytest
 
 import poqi_traces
 from poqi import Agreement
-from poqi.commands import COMMANDS
+from poqi.commands import COMMANDS, module_of
 from poqi.main import main
 from tests.screens import assert_answer_is_on_screen
 from tests.soaking import scaled
@@ -359,7 +358,7 @@ def commands_on(page: str) -> Iterator[list[str]]:
 @pytest.mark.parametrize("page", PAGES)
 def test_the_commands_on_a_page_are_understood(page: str, monkeypatch: pytest.MonkeyPatch) -> None:
     for name in COMMANDS:
-        module = import_module(f"poqi.commands.{name.replace(' ', '_')}")
+        module = module_of(name)
         monkeypatch.setattr(module, "run", lambda _: 0)
     for arguments in commands_on(page):
         assert main(arguments) == 0, arguments

@@ -10,7 +10,6 @@ from functools import cache
 from typing import Generic, NamedTuple
 
 from poqi_checker.budget import Budget
-from poqi_checker.engine.hybrid import FastSearch
 from poqi_checker.engine.macro_steps import MacroSteps
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables, acyclic
@@ -28,6 +27,7 @@ from poqi_checker.system import (
     ViolatingRun,
     require_known,
 )
+from poqi_custom.engine.hybrid import FastSearch
 from poqi_custom.processes.guard import GuardedObserver, GuardedSystem
 from poqi_custom.runs.result import LEAVES_BOUNDS, Findings, ModelResult
 from poqi_custom.runs.run import RunSetup, tell

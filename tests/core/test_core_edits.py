@@ -235,7 +235,7 @@ def test_a_new_version_number_is_no_edit(name, value, is_shipped, site: Path) ->
 
 @pytest.mark.slow  # Starts other programs.
 def test_a_module_that_cannot_be_imported_is_an_edit(site: Path) -> None:
-    (site / "poqi_core/ledger.py").unlink()
+    (site / "poqi_core/protocols/new_members.py").unlink()
     assert not is_shipped_in(site)
 
 

@@ -20,6 +20,8 @@ MODULES = [one.name for one in walk_packages(poqi_custom.__path__, "poqi_custom.
 def name_in_release(module: str) -> str:
     """Return the name that a module had in 0.17.0."""
     rest = module.removeprefix("poqi_custom.")
+    if rest.startswith("engine."):
+        return f"poqi_checker.{rest}"
     if rest == "membership":
         return "poqi_checker.poqi_protocol.analyses.membership"
     is_beside = rest == "model" or rest.startswith("examples.")

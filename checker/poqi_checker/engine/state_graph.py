@@ -60,8 +60,8 @@ class LivenessResult(NamedTuple):
         beyond: whether some run leaves the bounds of the search while the effect is still pending.
             The search cannot tell whether such a run violates the property.
         violation: a run that violates the property; None if no run does.
-        is_locked: whether some run gets into a time lock (:mod:`.waiting_events`) while the effect
-            is still pending; only known if there is no violation.
+        is_locked: whether some run gets into a time lock while the effect is still pending;
+            only known if there is no violation.
     """
 
     cause_occurs: bool
@@ -193,7 +193,7 @@ class StateGraph(EdgeGraph, ABC, Generic[State, Event, Message, Shown, Seen]):
         return LivenessResult(True, beyond, Lasso(path, cycle))
 
     def _has_time_lock(self, before: Int32s, order: Int32s) -> bool:
-        """Return whether one of the states ``order`` is in a time lock (:mod:`.waiting_events`)."""
+        """Return whether one of the states ``order`` is in a time lock."""
         return False
 
     def _where(self, condition: Condition) -> Flags:

@@ -29,6 +29,7 @@ from poqi_cluster.config import (
     write_node_file,
 )
 from poqi_cluster.errors import ClusterError, RunsError, trying_to
+from poqi_cluster.history.ledger import origin_after
 from poqi_cluster.history.pruning import Retention
 from poqi_cluster.history.recorder import last_head
 from poqi_cluster.membership.epochs import (
@@ -53,7 +54,6 @@ from poqi_cluster.storage.outdated import UnprovedMarkError
 from poqi_cluster.storage.records import MessageEntry
 from poqi_common.errors import CommandError
 from poqi_common.ownership import inherit_owner
-from poqi_core.ledger import origin_after
 from poqi_core.protocols.rules import most_faults
 
 

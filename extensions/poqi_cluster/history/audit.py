@@ -17,6 +17,7 @@ from time import monotonic, sleep
 from typing import NamedTuple
 
 from poqi_cluster.errors import ClusterError
+from poqi_cluster.history import ledger
 from poqi_cluster.history.asking import at_each
 from poqi_cluster.history.checkpoint import SignedHead
 from poqi_cluster.history.claims import Claims, Place, claims_about, slow_nodes
@@ -28,6 +29,7 @@ from poqi_cluster.history.entry import (
     Verified,
     time_of,
 )
+from poqi_cluster.history.ledger import Head, Ledger, Tree
 from poqi_cluster.history.losses import Losses
 from poqi_cluster.history.reader import HistoryReader
 from poqi_cluster.history.replica import Replica
@@ -35,8 +37,6 @@ from poqi_cluster.history.store import Extent, stored_bytes
 from poqi_cluster.history.tree import SHA256, TILE, completed_by, read_leaf, with_leaves
 from poqi_cluster.network.wire import HistoryEntry, StateFrame
 from poqi_common.words import counted, inflected
-from poqi_core import ledger
-from poqi_core.ledger import Head, Ledger, Tree
 
 _LOOK_EVERY = 0.5
 """Seconds between two questions to a node that lags."""

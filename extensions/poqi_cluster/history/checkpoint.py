@@ -15,10 +15,10 @@ from typing import NamedTuple
 from nacl.signing import SigningKey
 
 from poqi_cluster.config import ClusterDescription
+from poqi_cluster.history.ledger import Head, is_vouched
 from poqi_cluster.history.tree import digest
 from poqi_cluster.network.signatures import has_signed
 from poqi_common.output import MARK
-from poqi_core.ledger import Head, is_vouched
 
 TLOG = "/v1/tlog/"
 """Path at which nodes serve ``tlog-tiles``; the ID of the history follows."""

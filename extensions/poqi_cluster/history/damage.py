@@ -7,11 +7,11 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from poqi_cluster.errors import ClusterError
+from poqi_cluster.history import ledger
 from poqi_cluster.history.entry import check_form, time_of
+from poqi_cluster.history.ledger import Tree, spans
 from poqi_cluster.history.store import HistoryFile
 from poqi_cluster.history.tree import SHA256, TILE
-from poqi_core import ledger
-from poqi_core.ledger import Tree, spans
 
 _MOST_BYTES = 1 << 19
 """Bytes of entries after which a part ends, so that checking it does not hold up a vote."""

@@ -14,6 +14,7 @@ from msgspec import UNSET, MsgspecError, Struct, msgpack, structs
 from poqi_cluster.certificate import answer_bytes, result_hash
 from poqi_cluster.config import ClusterDescription
 from poqi_cluster.decision import Answers, DecidedBatch, labels_in
+from poqi_cluster.history.ledger import Leaf, record_of
 from poqi_cluster.history.tree import digest, leaf_bytes, read_leaf
 from poqi_cluster.inputs import batch_digest
 from poqi_cluster.network.signatures import has_signed, statement_hash
@@ -28,7 +29,6 @@ from poqi_cluster.network.wire import (
 )
 from poqi_core import Config
 from poqi_core.bit_masks import nodes_of
-from poqi_core.ledger import Leaf, record_of
 from poqi_core.messages.message_types import DecisionProof, Evidence, SignedPrediction
 from poqi_core.messages.prediction import Batch
 from poqi_core.messages.quoted_signatures import quoted

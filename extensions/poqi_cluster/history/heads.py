@@ -11,8 +11,10 @@ from contextlib import suppress
 from nacl.signing import SigningKey
 
 from poqi_cluster.config import NodeFolder
+from poqi_cluster.history import ledger
 from poqi_cluster.history.checkpoint import SignedHead, cosign, cosigned_at, head_text
 from poqi_cluster.history.clock import TOLERANCE, ClusterClock
+from poqi_cluster.history.ledger import Head
 from poqi_cluster.history.recorder import Recorder
 from poqi_cluster.history.tree import SHA256
 from poqi_cluster.network.signatures import has_signed
@@ -24,8 +26,6 @@ from poqi_cluster.network.wire import (
     WireError,
     packed,
 )
-from poqi_core import ledger
-from poqi_core.ledger import Head
 
 _MOST_OPEN = 8
 """Number of its latest heads for which a node still accepts signatures."""

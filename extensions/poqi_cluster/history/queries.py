@@ -11,10 +11,10 @@ from typing import Annotated, ClassVar, Generic, TypeAlias, TypeVar, get_args
 
 from msgspec import Meta, Struct, convert
 
+from poqi_cluster.history.ledger import Span
 from poqi_cluster.history.store import Extent, HistoryFile, LimitsPeriod, Page
 from poqi_cluster.history.tree import TILE, bundle_of
 from poqi_cluster.network.wire import Position
-from poqi_core.ledger import Span
 
 _MOST_BYTES = 1 << 22
 """Bytes of entries after which an answer ends."""

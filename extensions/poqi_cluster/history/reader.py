@@ -23,6 +23,7 @@ from poqi_cluster.errors import ClusterError
 from poqi_cluster.history.asking import Answer, Answers, ask_nodes
 from poqi_cluster.history.checkpoint import SignedHead
 from poqi_cluster.history.entry import CheckedEntry, EntryChecker, body_of, time_of
+from poqi_cluster.history.ledger import Head, Span
 from poqi_cluster.history.queries import (
     SearchQuery,
 )
@@ -32,7 +33,6 @@ from poqi_cluster.history.tree import SHA256, TILE, read_leaf, with_leaves
 from poqi_cluster.membership.epochs import read_epochs, with_known_history
 from poqi_cluster.network.wire import HistoryEntry
 from poqi_common.words import counted, inflected
-from poqi_core.ledger import Head, Span
 
 _GRACE = 1.0
 """Seconds for which the last nodes are waited for, once enough others have answered."""

@@ -15,14 +15,14 @@ from msgspec import structs
 from poqi_cluster.config import CLUSTER_FILE, NodeFolder
 from poqi_cluster.decision import Answers, DecidedBatch
 from poqi_cluster.errors import ClusterError, trying_to
+from poqi_cluster.history import ledger
 from poqi_cluster.history.checkpoint import head_text
 from poqi_cluster.history.entry import EpochKeys, decision_entry, members_entry
+from poqi_cluster.history.ledger import Ledger
 from poqi_cluster.history.store import HISTORY_FILE, HistoryFile, HistoryStore, earlier_file
 from poqi_cluster.history.tree import SHA256, read_leaf
 from poqi_cluster.membership.epochs import EPOCHS_FILE, first_state_of, read_epochs
 from poqi_cluster.network.wire import HistoryEntry
-from poqi_core import ledger
-from poqi_core.ledger import Ledger
 
 _MOST_HELD = 1024
 """Number of own entries that a node holds back behind a gap; it fetches earlier ones instead.  It

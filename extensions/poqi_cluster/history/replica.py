@@ -9,6 +9,8 @@ from msgspec import ValidationError, convert, structs
 
 from poqi_cluster.client.https import NodeRequests, UnreachableError
 from poqi_cluster.errors import ClusterError
+from poqi_cluster.history import ledger
+from poqi_cluster.history.ledger import Head, Span, Tree, spans
 from poqi_cluster.history.queries import (
     DamageQuery,
     EntriesQuery,
@@ -27,8 +29,6 @@ from poqi_cluster.history.store import Extent, HistoryFile, LimitsPeriod, Page
 from poqi_cluster.history.tree import SHA256
 from poqi_cluster.network.wire import HistoryEntry
 from poqi_common.words import counted
-from poqi_core import ledger
-from poqi_core.ledger import Head, Span, Tree, spans
 
 PATIENCE = 60.0
 """Timeout in seconds for a node's answer; a search can read a large file."""

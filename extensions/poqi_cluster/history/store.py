@@ -23,10 +23,10 @@ from msgspec import Struct, structs
 from poqi_cluster.errors import ClusterError, DiskFullError
 from poqi_cluster.history.checkpoint import history_id
 from poqi_cluster.history.entry import PREFIX
+from poqi_cluster.history.ledger import Ledger, Span, Tree, spans
 from poqi_cluster.history.tree import SHA256, TILE, completed_by, halves, read_leaf, with_leaves
 from poqi_cluster.network.wire import HASH_BYTES, HistoryEntry
 from poqi_common.ownership import inherit_owner
-from poqi_core.ledger import Ledger, Span, Tree, spans
 from poqi_core.version import too_new_error
 
 HISTORY_FILE = "history.sqlite"

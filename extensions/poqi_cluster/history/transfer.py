@@ -2,7 +2,7 @@
 
 The node asks one peer at a time for the entries after its last one.  It checks the signatures and
 labels of each (:mod:`.entry`), and takes those for which an honest member vouches
-(:func:`poqi_core.ledger.taken`).  It does without pruned entries only if more than f peers say that
+(:func:`.ledger.taken`).  It does without pruned entries only if more than f peers say that
 they have pruned them, so a liar cannot make it forget any.  It then asks for the hashes that its
 upper tiles lack, and takes them if they lead to the hashes that it has.
 """
@@ -18,8 +18,10 @@ from msgspec import structs
 
 from poqi_cluster.config import NodeFolder
 from poqi_cluster.errors import ClusterError
+from poqi_cluster.history import ledger
 from poqi_cluster.history.checkpoint import SignedHead
 from poqi_cluster.history.entry import CheckedEntry, DecisionBody, EntryChecker, time_of
+from poqi_cluster.history.ledger import Offer, Span, Tree, spans
 from poqi_cluster.history.recorder import Recorder
 from poqi_cluster.history.store import HistoryStore
 from poqi_cluster.history.tree import SHA256, TILE, read_leaf
@@ -34,8 +36,6 @@ from poqi_cluster.network.wire import (
     WireError,
     packed,
 )
-from poqi_core import ledger
-from poqi_core.ledger import Offer, Span, Tree, spans
 
 _MOST_ENTRIES, _MOST_BARE, _MOST_BYTES = 32, 1024, 1 << 17
 """Limits of one transfer, so that checking it does not hold up a vote: the number of entries, the

@@ -4,7 +4,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from hashlib import sha256
 from struct import Struct
 
-from poqi_core.ledger import Hashing, Leaf, Span, Tree
+from poqi_cluster.history.ledger import Hashing, Leaf, Span, Tree
 
 TILE = 256
 """Number of entries that are read, exported and pruned together."""

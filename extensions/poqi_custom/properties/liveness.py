@@ -11,7 +11,6 @@ from copy import copy
 from typing import TYPE_CHECKING, Generic, NamedTuple
 
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by
-from poqi_checker.engine.hybrid import FastSearch
 from poqi_checker.engine.transition_table import Vector
 from poqi_checker.system import (
     Event,
@@ -23,6 +22,7 @@ from poqi_checker.system import (
     State,
     ViolatingRun,
 )
+from poqi_custom.engine.hybrid import FastSearch
 
 if TYPE_CHECKING:
     from poqi_checker.engine.state_graph import LivenessResult

@@ -11,8 +11,8 @@ from poqi_checker.budget import Budget, bounded_by, count_work
 from poqi_checker.engine.cells import processes_of
 from poqi_checker.engine.state_graph import Lasso, PlainStateGraph
 from poqi_checker.engine.transition_table import Move, Tables, Vector
-from poqi_checker.engine.waiting_events import GraphWithWaitingEvents
 from poqi_checker.system import ProcessDelivery, ViolatingRun
+from poqi_custom.engine.waiting_events import GraphWithWaitingEvents
 from poqi_custom.processes.errors import NO_ERROR
 from poqi_custom.processes.freeze import Strict
 from poqi_custom.processes.guard import GuardedObserver, GuardedSystem

@@ -13,11 +13,11 @@ from itertools import chain
 from typing import Generic, NamedTuple, Protocol, TypeAlias, cast
 
 from poqi_checker.budget import Budget, ExhaustedError, Resource, bounded_by
-from poqi_checker.engine.hybrid import FastSearch
 from poqi_checker.engine.resume import SavedStates
 from poqi_checker.engine.transition_table import Tables
 from poqi_checker.system import LearnedError, ViolatingRun
 from poqi_checker.verdict import Verdict
+from poqi_custom.engine.hybrid import FastSearch
 from poqi_custom.model import Model
 from poqi_custom.network.byzantine import Lies, sent_at_random
 from poqi_custom.network.channels import NetworkKind, too_many_in_transit

@@ -1,6 +1,6 @@
 """Tests of the ``poqi cluster`` commands: create, start and query a cluster; verify proofs.
 
-This includes how :mod:`poqi.commands.cluster_classify` waits for nodes that are starting.
+This includes how :mod:`poqi.commands.cluster.classify` waits for nodes that are starting.
 """
 
 import fcntl

@@ -1,4 +1,4 @@
-"""Honest nodes keep one history, and no rule of ``poqi_core.ledger`` can be left out.
+"""Honest nodes keep one history, and no rule of ``poqi_cluster.history.ledger`` can be left out.
 
 The checker runs the code of the rules, and TLC the module ``Ledger``; both must find the same.
 """
@@ -12,7 +12,7 @@ from poqi_checker.engine.interleavings import Interleavings
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables
 from poqi_checker.model import Model
-from poqi_core import ledger
+from poqi_cluster.history import ledger
 from poqi_custom.membership import PROPERTIES, member_changes
 from tests.extensions.custom.helpers.ledgers import LedgerProperties, Ledgers, RecordingMembers
 from tests.soaking import in_soak, scaled

@@ -13,8 +13,8 @@ import pytest
 from poqi_checker.budget import Budget
 from poqi_checker.engine import level_work
 from poqi_checker.engine.compiled import machine_code
-from poqi_checker.engine.hybrid import FastSearch
 from poqi_checker.engine.transition_table import Tables
+from poqi_custom.engine.hybrid import FastSearch
 from poqi_custom.properties.liveness import (
     LabellingObserver,
     LivenessProperty,

@@ -19,13 +19,14 @@ import pytest
 from poqi import Process, Protocol, timer
 from poqi_checker import budget
 from poqi_checker.budget import Budget, Resource
-from poqi_checker.engine import hybrid, level_work
+from poqi_checker.engine import level_work
 from poqi_checker.engine.compiled import machine_code
 from poqi_checker.engine.compiled import search as compiled_search
 from poqi_checker.engine.compiled.symmetry import SymmetricStore
 from poqi_checker.model import Findings
 from poqi_checker.shares import Shares
 from poqi_checker.verdict import Verdict
+from poqi_custom.engine import hybrid
 from poqi_custom.network import delivery
 from poqi_custom.network.terms import Term
 from poqi_custom.processes import order

@@ -1,9 +1,9 @@
 """What the commands print that create a cluster, ask it, and check its answers.
 
-Tests of :mod:`poqi.commands.cluster_create`, :mod:`poqi.commands.cluster_classify`,
-:mod:`poqi.commands.cluster_status`, :mod:`poqi.commands.cluster_verify`,
-:mod:`poqi.commands.cluster_prove`, :mod:`poqi.commands.cluster_audit`,
-:mod:`poqi.commands.cluster_history` and :mod:`poqi.commands.cluster_keygen`.
+Tests of :mod:`poqi.commands.cluster.create`, :mod:`poqi.commands.cluster.classify`,
+:mod:`poqi.commands.cluster.status`, :mod:`poqi.commands.cluster.verify`,
+:mod:`poqi.commands.cluster.prove`, :mod:`poqi.commands.cluster.audit`,
+:mod:`poqi.commands.cluster.history` and :mod:`poqi.commands.cluster.keygen`.
 """
 
 import json

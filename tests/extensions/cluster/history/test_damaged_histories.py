@@ -10,11 +10,11 @@ from nacl.signing import SigningKey
 from poqi_cluster.config import read_node_file
 from poqi_cluster.history import keeper
 from poqi_cluster.history.checkpoint import SignedHead, head_text
+from poqi_cluster.history.ledger import Ledger, Tree
 from poqi_cluster.history.store import HISTORY_FILE, HistoryFile, HistoryStore
 from poqi_cluster.history.tree import SHA256, read_leaf, with_leaves
 from poqi_cluster.server.health import health_of
 from poqi_cluster.storage import journal
-from poqi_core.ledger import Ledger, Tree
 from tests.extensions.cluster.helpers.cluster_world import run_lab
 from tests.extensions.cluster.helpers.histories import (
     audit_of,

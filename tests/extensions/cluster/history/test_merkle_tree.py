@@ -6,12 +6,12 @@ from hashlib import sha256
 
 import pytest
 
+from poqi_cluster.history import ledger
+from poqi_cluster.history.ledger import Head, Leaf, Tree, spans
 from poqi_cluster.history.queries import tile_in
 from poqi_cluster.history.store import HistoryStore
 from poqi_cluster.history.tree import SHA256, TILE, leaf_bytes, root_above, siblings
 from poqi_cluster.network.wire import HistoryEntry
-from poqi_core import ledger
-from poqi_core.ledger import Head, Leaf, Tree, spans
 
 LEAVES = [Leaf(0, max(at - 1, 0), at, bytes(32), sha256(b"%d" % at).digest()) for at in range(2100)]
 

@@ -5,12 +5,12 @@ import time
 import pytest
 
 from poqi_cluster.history import keeper, losses
+from poqi_cluster.history.ledger import Tree
 from poqi_cluster.history.pruning import DAY
 from poqi_cluster.history.queries import tile_in
 from poqi_cluster.history.store import HistoryStore
 from poqi_cluster.history.tree import SHA256, TILE, digest, with_leaves
 from poqi_cluster.network.wire import EntriesFrame, packed
-from poqi_core.ledger import Tree
 from tests.extensions.cluster.helpers.cluster_world import run_lab
 from tests.extensions.cluster.helpers.histories import (
     audit_of,

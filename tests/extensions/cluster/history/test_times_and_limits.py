@@ -10,17 +10,16 @@ from types import SimpleNamespace
 import pytest
 
 from poqi_cluster.config import read_node
-from poqi_cluster.history import keeper, pruning
+from poqi_cluster.history import keeper, ledger, pruning
 from poqi_cluster.history.clock import TOLERANCE
 from poqi_cluster.history.entry import with_time
+from poqi_cluster.history.ledger import Leaf
 from poqi_cluster.history.listing import ListedInput, Listing, Selection
 from poqi_cluster.history.pruning import DAY, Pruner, Retention
 from poqi_cluster.history.reader import HistoryReader
 from poqi_cluster.history.store import HistoryStore
 from poqi_cluster.history.tree import SHA256, leaf_bytes
 from poqi_cluster.network.wire import HistoryEntry
-from poqi_core import ledger
-from poqi_core.ledger import Leaf
 from tests.extensions.cluster.helpers.cluster_folders import settings_of
 from tests.extensions.cluster.helpers.cluster_world import free_port, run_lab
 from tests.extensions.cluster.helpers.histories import create_single, files_of, one_history

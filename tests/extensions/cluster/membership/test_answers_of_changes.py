@@ -1,9 +1,9 @@
 """A command that changes a cluster says what has happened, and what the operator must do next.
 
-Tests of :mod:`poqi.commands.cluster_add`, :mod:`poqi.commands.cluster_approve`,
-:mod:`poqi.commands.cluster_backup`, :mod:`poqi.commands.cluster_move`,
-:mod:`poqi.commands.cluster_recover`, :mod:`poqi.commands.cluster_remove`,
-:mod:`poqi.commands.cluster_replace` and :mod:`poqi.commands.cluster_rotate`.  They run real nodes,
+Tests of :mod:`poqi.commands.cluster.add`, :mod:`poqi.commands.cluster.approve`,
+:mod:`poqi.commands.cluster.backup`, :mod:`poqi.commands.cluster.move`,
+:mod:`poqi.commands.cluster.recover`, :mod:`poqi.commands.cluster.remove`,
+:mod:`poqi.commands.cluster.replace` and :mod:`poqi.commands.cluster.rotate`.  They run real nodes,
 but are the cheapest tests of these commands, and so stay default tests.
 """
 

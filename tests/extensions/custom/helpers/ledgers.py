@@ -1,10 +1,11 @@
 """Check that honest nodes keep one history, and sign only heads that extend each other.
 
-Both systems run :mod:`poqi_core.ledger`, as real nodes do.  :class:`RecordingMembers` also runs the
-protocol, and shows that nodes make the same leaf of each decision, across ballots and a membership
-change.  :class:`Ledgers` can then take the decisions as given, and explores what happens to them:
-gaps, a crash, a node that joins, a recovery, and a liar that offers forged entries and heads.
-``spec/Ledger.tla`` specifies the second system.
+Both systems run :mod:`poqi_cluster.history.ledger`, as real nodes do.
+
+:class:`RecordingMembers` also runs the protocol, and shows that nodes make the same leaf of each
+decision, across ballots and a membership change.  :class:`Ledgers` can then take the decisions as
+given, and explores what happens to them: gaps, a crash, a node that joins, a recovery, and a liar
+that offers forged entries and heads.  ``spec/Ledger.tla`` specifies the second system.
 """
 
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
@@ -14,8 +15,8 @@ from operator import add
 from typing import NamedTuple, TypeAlias
 
 from poqi_checker.system import Ignored, Outcome, System
-from poqi_core import ledger
-from poqi_core.ledger import Hashing, Head, Leaf, Ledger, Offer, Tree, spans
+from poqi_cluster.history import ledger
+from poqi_cluster.history.ledger import Hashing, Head, Leaf, Ledger, Offer, Tree, spans
 from poqi_core.messages.message_types import DecisionProof
 from poqi_custom import membership
 from poqi_custom.membership import (

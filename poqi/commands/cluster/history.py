@@ -28,7 +28,12 @@ from pathlib import Path
 
 from msgspec import UNSET
 
-from poqi.command_line.history import CLUSTER_HELP, add_file_option, iso_time, opened_history
+from poqi.commands.cluster._history_options import (
+    CLUSTER_HELP,
+    add_file_option,
+    iso_time,
+    opened_history,
+)
 from poqi.options.common import whole_number_from
 from poqi_cluster.admin.history import set_limits, start_history
 from poqi_cluster.client.inputs import load_inputs

@@ -17,7 +17,7 @@ import json
 from collections.abc import Iterator
 from pathlib import Path
 
-from poqi.command_line.history import (
+from poqi.commands.cluster._history_options import (
     CLUSTER_HELP,
     add_file_option,
     iso_time,
@@ -27,6 +27,7 @@ from poqi.command_line.history import (
 from poqi.options.common import seconds, whole_number_from
 from poqi_cluster.history.audit import Audit, ReplicaAudit, audit
 from poqi_cluster.history.checkpoint import SignedHead, base64
+from poqi_cluster.history.ledger import Head
 from poqi_cluster.history.reader import HistoryReader
 from poqi_common.errors import CommandError, Exit
 from poqi_common.output import (
@@ -39,7 +40,6 @@ from poqi_common.output import (
 from poqi_common.progress import StepProgress
 from poqi_common.terminal import print_message, printable
 from poqi_common.words import counted, inflected, joined
-from poqi_core.ledger import Head
 from poqi_core.version import format_fields
 from poqi_traces.text.words import node_names
 

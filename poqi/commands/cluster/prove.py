@@ -15,7 +15,7 @@ the history does not reach the certificate, 4 no node answers.
 import argparse
 from pathlib import Path
 
-from poqi.command_line.history import CLUSTER_HELP, add_file_option, opened_history
+from poqi.commands.cluster._history_options import CLUSTER_HELP, add_file_option, opened_history
 from poqi_cluster.certificate import CertificateError, certificate_of, read_certificate, signers
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.history.receipt import UnprovableError, receipt_for

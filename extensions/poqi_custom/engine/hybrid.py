@@ -246,7 +246,7 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
             return self._compiled.graph(occurs_finitely, budget)
         # Lazy import: NumPy is slow to load, and most searches do not need it.
         from poqi_checker.engine.state_graph import PlainStateGraph
-        from poqi_checker.engine.waiting_events import GraphWithWaitingEvents
+        from poqi_custom.engine.waiting_events import GraphWithWaitingEvents
 
         graph = GraphWithWaitingEvents if self._has_waiting_events else PlainStateGraph
         return graph(self._plain.levels, self.processes, occurs_finitely, self._network.is_last)

@@ -14,7 +14,7 @@ import argparse
 import json
 from pathlib import Path
 
-from poqi.command_line.history import read_note
+from poqi.commands.cluster._history_options import read_note
 from poqi_cluster.certificate import CertificateError, read_certificate
 from poqi_cluster.client.cluster import answer_fields, verified_answer
 from poqi_cluster.client.inputs import load_inputs

@@ -1,0 +1,1 @@
+"""What only custom protocols add to the searches of :mod:`poqi_checker.engine`."""

@@ -1,0 +1,1 @@
+"""The commands of ``poqi cluster``, which only the extension ``poqi_cluster`` needs."""
