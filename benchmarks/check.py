@@ -43,13 +43,13 @@ from time import perf_counter
 from typing import NamedTuple
 
 from poqi_checker.budget import Budget
-from poqi_checker.engine.interleavings import Interleavings
-from poqi_checker.engine.macro_steps import MacroSteps
+from poqi_checker.engine.plain_search import Interleavings
+from poqi_checker.engine.reduced_search import MacroSteps
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.monolithic.observers import RecordObserver
-from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem
+from poqi_checker.poqi_protocol.all_nodes.observers import RecordObserver
+from poqi_checker.poqi_protocol.all_nodes.system import PoqiSystem
 from poqi_checker.question import Question
 from poqi_core.properties import PROPERTIES
 

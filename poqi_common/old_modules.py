@@ -32,9 +32,9 @@ _ACTORS = {
 """Folder of ``poqi_checker.actors`` -> the former names of the modules that moved into it."""
 
 _POQI_PROTOCOL = {
-    "assumptions.independence": "compositional.independence",
+    "assumptions.independence": "search_by_views.independence",
     "assumptions.notes": "planner.notes",
-    "broadcast_search": "evidence.broadcast_search",
+    "broadcast_search": "search_of_evidence.broadcast_search",
     "byzantine": "adversary.byzantine",
     "declared_parts": "results.declared_parts",
     "monolithic.abstract_engine": "abstraction.engine",
@@ -44,11 +44,17 @@ _POQI_PROTOCOL = {
     "monolithic.abstract_scan": "abstraction.scan",
     "monolithic.abstract_search": "abstraction.search",
     "monolithic.abstract_steps": "abstraction.steps",
-    "monolithic.node_events": "plain_search.node_events",
-    "monolithic.quiet_lies": "plain_search.quiet_lies",
-    "monolithic.state_sets": "plain_search.state_sets",
-    "monolithic.state_sets_run": "plain_search.state_sets_run",
+    "monolithic.ordered_search": "ordered_search",
+    "monolithic.quiet_lies": "plain_search_in_rounds.quiet_lies",
+    "monolithic.state_sets": "plain_search_in_rounds.search",
+    "monolithic.state_sets_engine": "plain_search_in_rounds.engine",
+    "monolithic.state_sets_run": "plain_search_in_rounds.violating_run",
     "outcomes": "analyses.outcomes",
+    "plain_search.equal_messages": "all_nodes.equal_messages",
+    "plain_search.node_events": "all_nodes.node_events",
+    "plain_search.records": "all_nodes.records",
+    "plain_search.state_sets": "plain_search_in_rounds.search",
+    "plain_search.state_sets_run": "plain_search_in_rounds.violating_run",
     "planner.counterexamples": "results.counterexamples",
     "planner.vacuity": "results.vacuity",
     "planner.verdicts": "results.verdicts",
@@ -58,6 +64,14 @@ _POQI_PROTOCOL = {
     "worst_case": "analyses.worst_case",
 }
 """Former module of ``poqi_checker.poqi_protocol`` -> its name today."""
+
+_SEARCHES = {
+    "compositional": "search_by_views",
+    "evidence": "search_of_evidence",
+    "monolithic": "all_nodes",
+    "plain_search": "plain_search_in_rounds",
+}
+"""Former folder of ``poqi_checker.poqi_protocol`` -> its name today."""
 
 _MODELS = {
     "answers": "folders labels tables true_labels",
@@ -172,9 +186,16 @@ MOVED_MODULES: Mapping[str, tuple[str, ...]] = {
 
 MOVED_PACKAGES: Mapping[str, str] = {
     "poqi_checker.actors": "poqi_custom",
+    "poqi_checker.composable": "poqi_checker.separate_views",
     "poqi_checker.engine.hybrid": "poqi_custom.engine.hybrid",
+    "poqi_checker.engine.interleavings": "poqi_checker.engine.plain_search",
+    "poqi_checker.engine.macro_steps": "poqi_checker.engine.reduced_search",
     "poqi_checker.engine.waiting_events": "poqi_custom.engine.waiting_events",
     "poqi_checker.examples": "poqi_custom.examples",
+    **{
+        f"poqi_checker.poqi_protocol.{old}": f"poqi_checker.poqi_protocol.{new}"
+        for old, new in _SEARCHES.items()
+    },
     "poqi_core.ledger": "poqi_cluster.history.ledger",
     **{f"poqi_runner.{name}": f"poqi_ensembles.{name}" for name in _ENSEMBLES.split()},
     **{

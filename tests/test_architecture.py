@@ -12,6 +12,7 @@ import sys
 from collections.abc import Iterator
 from functools import cache
 from importlib import import_module
+from importlib.util import resolve_name
 from pathlib import Path
 from typing import NamedTuple
 
@@ -57,9 +58,10 @@ ORDER = {
     "poqi_core": "messages node protocols runs",
     "poqi_common": "",
     "poqi_traces": "itf shrinking counterfactuals text drawings custom tla",
-    "poqi_checker": "safeguards engine symbolic composable question poqi_protocol answer",
-    "poqi_checker.poqi_protocol": "plain_search results assumptions adversary monolithic "
-    "abstraction compositional conformance proofs evidence planner analyses",
+    "poqi_checker": "safeguards engine symbolic separate_views question poqi_protocol answer",
+    "poqi_checker.poqi_protocol": "results assumptions adversary all_nodes plain_search_in_rounds "
+    "abstraction ordered_search search_by_views conformance proofs search_of_evidence planner "
+    "analyses",
     "poqi_custom": "engine processes network steps properties runs search fuzzing proof effort "
     "saving regression protocol membership examples",
     "poqi_runner": "errors arrays provenance numpy_files votes simulation voting paper",
@@ -166,14 +168,18 @@ def test_a_package_imports_only_the_packages_that_it_may(package: str) -> None:
     assert [found for found in ours if found.top not in MAY_IMPORT[package]] == []
 
 
-PLAIN_SEARCH = "poqi_checker.poqi_protocol.plain_search"
+PLAIN_SEARCH = "poqi_checker.poqi_protocol.plain_search_in_rounds"
 
 
 def test_the_plain_search_can_be_read_by_itself() -> None:
-    allowed = PLAIN_SEARCH, "poqi_core", "poqi_checker.instance", "poqi_checker.budget"
+    """The head of the folder numbers the files of the search, which import little else."""
+    numbered = re.findall(r"^\d\. :mod:`(.+?)`", import_module(PLAIN_SEARCH).__doc__, re.M)
+    modules = [resolve_name(name, PLAIN_SEARCH) for name in numbered]
+    allowed = *modules, "poqi_core", "poqi_checker.instance", "poqi_checker.budget"
     prefixes = tuple(f"{module}." for module in (*allowed, "poqi_traces.effects"))
-    ours = [found for found in imports_of(PLAIN_SEARCH) if found.top in PACKAGES]
-    assert ours
+    files = {folder(module).with_suffix(".py").relative_to(ROOT) for module in modules}
+    ours = [one for one in imports_of("poqi_checker") if one.path in files and one.top in PACKAGES]
+    assert len({found.path for found in ours}) == 6
     assert [found for found in ours if not f"{found.module}.".startswith(prefixes)] == []
 
 

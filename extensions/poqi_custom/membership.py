@@ -25,7 +25,7 @@ from typing import NamedTuple, TypeAlias
 from poqi_checker.budget import Budget
 from poqi_checker.instance import Instance, Pattern, QuestionError, faulty_in
 from poqi_checker.poqi_protocol.adversary.byzantine import EvidenceAdversary
-from poqi_checker.poqi_protocol.monolithic.system import HonestMessage, PoqiSystem, PossibleEvent
+from poqi_checker.poqi_protocol.all_nodes.system import HonestMessage, PoqiSystem, PossibleEvent
 from poqi_checker.system import EverSeen, EverShown, Ignored, Outcome, Predicate, System
 from poqi_checker.verdict import Verdict
 from poqi_common.words import counted

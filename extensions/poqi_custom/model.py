@@ -10,7 +10,7 @@ from functools import cache
 from typing import Generic, NamedTuple
 
 from poqi_checker.budget import Budget
-from poqi_checker.engine.macro_steps import MacroSteps
+from poqi_checker.engine.reduced_search import MacroSteps
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables, acyclic
 from poqi_checker.system import (

@@ -242,7 +242,7 @@ def certify_published(
     """Prepare the worst cases of the published protocol, as :func:`certify_protocol` does.
 
     Its messages name no sample.  So from the first sample on that can bring the nodes out of step,
-    nothing is guaranteed (``docs/design/engine-composed.md``, "Certificates").
+    nothing is guaranteed (``docs/design/search-by-views.md``, "Certificates").
 
     Raises:
         QuestionError: the checker cannot compute the result for these rules, or so many models.

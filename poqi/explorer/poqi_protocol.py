@@ -11,7 +11,7 @@ import poqi_traces
 from poqi.explorer.pages import Beginning, Pages, Picture, Result
 from poqi_checker.instance import Instance, QuestionError
 from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
-from poqi_checker.poqi_protocol.monolithic.system import HonestMessage, PoqiSystem
+from poqi_checker.poqi_protocol.all_nodes.system import HonestMessage, PoqiSystem
 from poqi_checker.question import Question
 from poqi_core.messages.events import Received, RoundEnded
 from poqi_core.messages.message_types import Proposal

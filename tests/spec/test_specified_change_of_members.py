@@ -3,7 +3,7 @@
 import pytest
 
 from poqi_checker.budget import Budget
-from poqi_checker.engine.interleavings import Interleavings
+from poqi_checker.engine.plain_search import Interleavings
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables
 from poqi_custom.membership import (

@@ -13,8 +13,8 @@ from typing import TYPE_CHECKING, Generic
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by
 from poqi_checker.engine.cells import Coupling
 from poqi_checker.engine.first_run import first_run, violates
-from poqi_checker.engine.interleavings import Interleavings
 from poqi_checker.engine.level_work import LevelWork
+from poqi_checker.engine.plain_search import Interleavings
 from poqi_checker.engine.resume import SavedStates, UnfinishedSearch
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables, Vector

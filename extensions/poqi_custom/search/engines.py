@@ -1,8 +1,8 @@
 """Choose the fastest engine for a custom protocol.
 
-The ``reduced`` engine (:mod:`poqi_checker.engine.macro_steps`) uses partial-order reduction.  It is
-fastest if processes do much that nobody sees, but otherwise the reduction seldom pays off.  So it
-gets only short tries, between the turns of an engine that explores every interleaving.
+The ``reduced`` engine (:mod:`poqi_checker.engine.reduced_search`) uses partial-order reduction.  It
+is fastest if processes do much that nobody sees, but otherwise the reduction seldom pays off.  So
+it gets only short tries, between the turns of an engine that explores every interleaving.
 """
 
 from collections.abc import Callable

@@ -3,8 +3,8 @@
 import pytest
 
 from poqi_checker.budget import Budget
-from poqi_checker.engine.interleavings import Interleavings
-from poqi_checker.engine.macro_steps import MacroSteps
+from poqi_checker.engine.plain_search import Interleavings
+from poqi_checker.engine.reduced_search import MacroSteps
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables
 from poqi_checker.system import EverShown, Outcome, System

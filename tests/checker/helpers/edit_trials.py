@@ -32,12 +32,16 @@ from poqi_checker.poqi_protocol.abstraction.engine import list_attempts
 from poqi_checker.poqi_protocol.abstraction.search import OutdatedError
 from poqi_checker.poqi_protocol.abstraction.steps import UnsupportedError
 from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
-from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine
-from poqi_checker.poqi_protocol.plain_search.state_sets import StateSetSearch
+from poqi_checker.poqi_protocol.plain_search_in_rounds.engine import PlainSearchEngine
+from poqi_checker.poqi_protocol.plain_search_in_rounds.search import PlainSearchInRounds
 from poqi_checker.poqi_protocol.planner.all_cases import INTEGRITY, by_one_node, by_single_views
 from poqi_checker.poqi_protocol.planner.hidden_behaviour import doubt_hidden_behaviour
 from poqi_checker.poqi_protocol.planner.methods import METHODS, ask
-from poqi_checker.poqi_protocol.planner.searches import by_all_nodes, by_composed, by_state_sets
+from poqi_checker.poqi_protocol.planner.searches import (
+    by_all_nodes,
+    by_plain_search_in_rounds,
+    by_views,
+)
 from poqi_checker.question import Question
 from poqi_core.history import EVERY_FACET, Facet
 from poqi_core.properties import Property, properties_for
@@ -110,7 +114,7 @@ def cpu_limit(seconds: float) -> Iterator[None]:
         signal.signal(signal.SIGPROF, earlier)
 
 
-def summarise(search: StateSetSearch, case: Instance) -> Reached:
+def summarise(search: PlainSearchInRounds, case: Instance) -> Reached:
     """Run the plain or the abstract ``search`` of ``case`` to its end."""
     records, honest = search.nodes.records.values, len(case.honest)
     reached = [numbers for _, numbers in search.explore(Budget())]
@@ -122,7 +126,7 @@ def summarise(search: StateSetSearch, case: Instance) -> Reached:
 
 
 def reach_plainly(case: Instance, facets: Facet = EVERY_FACET) -> Reached:
-    return summarise(StateSetEngine().build_search(case, facets), case)
+    return summarise(PlainSearchEngine().build_search(case, facets), case)
 
 
 def reach_abstractly(case: Instance) -> Reached | None:
@@ -174,10 +178,10 @@ def list_holding(question: Question, properties: Sequence[Property]) -> Iterator
     for name, settle, options in (
         ("one node alone", by_one_node, all_cases),
         ("single views", by_single_views, all_cases),
-        ("the search by views", by_composed, {}),
-        ("the asynchronous search by views", by_composed, asynchronous),
-        ("the plain search", by_state_sets, {"engine": "full"}),
-        ("--abstract", by_state_sets, {"engine": "full", "abstract": ABSTRACTED}),
+        ("the search by views", by_views, {}),
+        ("the asynchronous search by views", by_views, asynchronous),
+        ("the plain search", by_plain_search_in_rounds, {"engine": "full"}),
+        ("--abstract", by_plain_search_in_rounds, {"engine": "full", "abstract": ABSTRACTED}),
         ("the reduced search", by_all_nodes, {"engine": "reduced"}),
         ("the asynchronous search", by_all_nodes, {"engine": "reduced", **asynchronous}),
     ):

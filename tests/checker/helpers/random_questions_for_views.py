@@ -8,8 +8,8 @@ from dataclasses import replace
 from itertools import count
 from random import Random
 
-from poqi_checker.composable import obstacle_in_options
 from poqi_checker.question import Question
+from poqi_checker.separate_views import obstacle_in_options
 from poqi_core.config import ConfigError
 from poqi_core.readings import PAPER, REGISTER, Reading, with_changes
 from tests.checker.helpers.random_questions import COUNTS
@@ -56,7 +56,7 @@ def _drawn(random: Random, most_nodes: int) -> Question:
             continue
 
 
-def composable_questions_of_two_samples(first_seed: int) -> Iterator[Question]:
+def questions_for_views_of_two_samples(first_seed: int) -> Iterator[Question]:
     """Yield random questions with two samples that the ``composed`` engine can answer.
 
     There are two or three nodes, and enough views for every sample to become a conflict sample.
@@ -82,7 +82,7 @@ def composable_questions_of_two_samples(first_seed: int) -> Iterator[Question]:
             yield two
 
 
-def composable_questions(first_seed: int, most_nodes: int = 4) -> Iterator[Question]:
+def questions_for_views(first_seed: int, most_nodes: int = 4) -> Iterator[Question]:
     """Yield random questions with one sample that the ``composed`` engine can answer."""
     for seed in count(first_seed):
         question = _drawn(Random(seed), most_nodes)

@@ -12,7 +12,11 @@ import pytest
 
 from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.planner.common_order import by_ordered_search
-from poqi_checker.poqi_protocol.planner.searches import by_all_nodes, by_evidence, by_state_sets
+from poqi_checker.poqi_protocol.planner.searches import (
+    by_all_nodes,
+    by_evidence,
+    by_plain_search_in_rounds,
+)
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_core.protocols import broadcast, hardened, published
 from poqi_core.readings import HARDENED, SYNCHRONOUS
@@ -24,9 +28,12 @@ from tests.checker.helpers.partial_answers import asked, begun
 SMALL = {"nodes": 3, "case": "AB?", "views": 1}
 
 SEARCHES = {
-    "plain": (by_state_sets, asked(**SMALL, network="rounds", engine="full")),
-    "unanimous": (by_state_sets, asked(nodes=3, case="AA?", views=1, network="rounds")),
-    "abstract": (by_state_sets, asked(**SMALL, network="rounds", abstract=("rewards",))),
+    "plain": (by_plain_search_in_rounds, asked(**SMALL, network="rounds", engine="full")),
+    "unanimous": (by_plain_search_in_rounds, asked(nodes=3, case="AA?", views=1, network="rounds")),
+    "abstract": (
+        by_plain_search_in_rounds,
+        asked(**SMALL, network="rounds", abstract=("rewards",)),
+    ),
     "reduced": (by_all_nodes, asked(**SMALL, engine="reduced")),
     "rounds": (by_all_nodes, asked(**SMALL, network="rounds", engine="reduced")),
     "ordered": (by_ordered_search, asked(**SMALL, network="ordered")),

@@ -1,6 +1,6 @@
 """A second search of the published protocol in reliable rounds, which judges the plain search.
 
-It shares no code with ``monolithic/``, and does not use ``RoundRules``.  It is quick enough for
+It shares no code with ``all_nodes/``, and does not use ``RoundRules``.  It is quick enough for
 four nodes, where :class:`.PlainRounds` is not; ``test_round_sets.py`` compares the two.
 
 Values are interned, and 0 stands for nothing.  A set of events is a bit mask.

@@ -1,6 +1,6 @@
 """Let the shipped rules get what only edited ones do."""
 
-from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rules
+from poqi_checker.poqi_protocol.search_by_views.conditions import obstacle_in_rules
 from poqi_checker.safeguards import Safeguards
 
 

@@ -2,8 +2,8 @@
 
 from collections.abc import Sequence
 
-from poqi_checker.poqi_protocol.monolithic.observers import RecordObserver
-from poqi_checker.poqi_protocol.plain_search.records import Facts
+from poqi_checker.poqi_protocol.all_nodes.observers import RecordObserver
+from poqi_checker.poqi_protocol.all_nodes.records import Facts
 from poqi_core.history import Record
 
 

@@ -6,9 +6,9 @@ import pytest
 
 from poqi_checker.budget import Budget
 from poqi_checker.poqi_protocol.abstraction.engine import AbstractEngine
-from poqi_checker.poqi_protocol.monolithic.engine import explore
-from poqi_checker.poqi_protocol.monolithic.ordered_search import OrderedSearch
-from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine
+from poqi_checker.poqi_protocol.all_nodes.engine import explore
+from poqi_checker.poqi_protocol.ordered_search import OrderedSearch
+from poqi_checker.poqi_protocol.plain_search_in_rounds.engine import PlainSearchEngine
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import Finding
@@ -52,7 +52,7 @@ def search(question: Question) -> Finding:
     if question.engine != "auto" and not question.abstract:  # An abstraction names "full".
         (result,) = explore(question, case, [[entry]], budget, {})
         return result.findings[entry.name]
-    engine = AbstractEngine(question.abstract, [case]) if question.abstract else StateSetEngine()
+    engine = AbstractEngine(question.abstract, [case]) if question.abstract else PlainSearchEngine()
     return engine.answer(case, [entry], budget).findings[entry.name]
 
 

@@ -22,9 +22,9 @@ from collections.abc import Iterable
 from fractions import Fraction
 
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.monolithic import state_sets_engine
-from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine
-from poqi_checker.poqi_protocol.plain_search.state_sets import StateSetSearch
+from poqi_checker.poqi_protocol.plain_search_in_rounds import engine as plain_engine
+from poqi_checker.poqi_protocol.plain_search_in_rounds.engine import PlainSearchEngine
+from poqi_checker.poqi_protocol.plain_search_in_rounds.search import PlainSearchInRounds
 from poqi_core.history import EVERY_FACET, Record
 from poqi_core.messages.events import (
     BallotTimeOut,
@@ -46,7 +46,7 @@ from poqi_core.protocols import published
 from poqi_core.protocols.rules import EARNED
 from poqi_core.runs.lock_step_rounds import NodeInRound, RoundRules
 from tests.checker.helpers import plain_rounds
-from tests.checker.reductions.test_state_sets import case_of
+from tests.checker.reductions.test_plain_search_in_rounds import case_of
 
 LETTERS, LIES = "abcdxyz", "xyz"
 
@@ -128,14 +128,14 @@ def follow(monkeypatch, pattern: str, *tables: str, **options) -> Instance:
     monkeypatch.setattr(published, "on_message", protocol.on_message)
     monkeypatch.setattr(published, "on_timer", protocol.on_event)
     monkeypatch.setattr(published, "timers", protocol.timers)
-    monkeypatch.setattr(state_sets_engine, "may_skip_ignored", lambda _: False)
-    for search in state_sets_engine, plain_rounds:
+    monkeypatch.setattr(plain_engine, "may_skip_ignored", lambda _: False)
+    for search in plain_engine, plain_rounds:
         monkeypatch.setattr(search, "byzantine_messages", lambda _: lies)
     return case
 
 
-def build_search(case: Instance) -> StateSetSearch:
-    return StateSetEngine().build_search(case, EVERY_FACET)
+def build_search(case: Instance) -> PlainSearchInRounds:
+    return PlainSearchEngine().build_search(case, EVERY_FACET)
 
 
 def list_decisions(combinations: Iterable[Iterable[Record]]) -> set[tuple[int, ...]]:

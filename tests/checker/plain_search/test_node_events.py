@@ -3,7 +3,7 @@
 import pytest
 
 from poqi_checker.budget import Budget, bounded_by
-from poqi_checker.poqi_protocol.plain_search.node_events import NodeEvents, SharedRules
+from poqi_checker.poqi_protocol.all_nodes.node_events import NodeEvents, SharedRules
 from poqi_core.messages.events import Sample
 from poqi_core.readings import SYNCHRONOUS
 from poqi_core.runs.faults_and_networks import CRASH, NONE
@@ -17,7 +17,7 @@ from tests.checker.plain_search.table_rules import (
     phase_of,
     state_in,
 )
-from tests.checker.reductions.test_state_sets import case_of
+from tests.checker.reductions.test_plain_search_in_rounds import case_of
 
 
 class GivenPremise:

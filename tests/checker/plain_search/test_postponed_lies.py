@@ -2,7 +2,7 @@
 
 import pytest
 
-from poqi_checker.poqi_protocol.plain_search.quiet_lies import QuietLies
+from poqi_checker.poqi_protocol.plain_search_in_rounds.quiet_lies import QuietLies
 from poqi_core.runs.faults_and_networks import CRASH
 from tests.checker.plain_search.table_rules import (
     build_search,

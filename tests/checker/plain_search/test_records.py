@@ -2,7 +2,7 @@
 
 import pytest
 
-from poqi_checker.poqi_protocol.plain_search.records import Facts, Recorder
+from poqi_checker.poqi_protocol.all_nodes.records import Facts, Recorder
 from poqi_core.config import Config
 from poqi_core.history import Facet, Record
 from poqi_core.node.state import initial

@@ -3,7 +3,7 @@
 import pytest
 
 from poqi_checker.budget import Budget
-from poqi_checker.poqi_protocol.plain_search.equal_messages import find_counted_copy
+from poqi_checker.poqi_protocol.all_nodes.equal_messages import find_counted_copy
 from tests.checker.plain_search.table_rules import build_search, follow
 
 TWICE = "0 sample -> 1 send aa"

@@ -3,8 +3,8 @@
 import pytest
 
 from poqi_checker.budget import Budget, ExhaustedError, Resource, bounded_by
-from poqi_checker.poqi_protocol.plain_search.quiet_lies import QuietLies
-from poqi_checker.poqi_protocol.plain_search.state_sets import PlayedStates, join
+from poqi_checker.poqi_protocol.plain_search_in_rounds.quiet_lies import QuietLies
+from poqi_checker.poqi_protocol.plain_search_in_rounds.search import PlayedStates, join
 from poqi_core.runs.lock_step_rounds import RoundRules
 from tests.checker.plain_search.table_rules import build_search, follow
 

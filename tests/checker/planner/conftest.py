@@ -6,9 +6,9 @@ from types import SimpleNamespace
 import pytest
 
 from poqi_checker.budget import check_budget
-from poqi_checker.poqi_protocol.compositional import conditions
 from poqi_checker.poqi_protocol.planner import all_cases, notes
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
+from poqi_checker.poqi_protocol.search_by_views import conditions
 from poqi_checker.question import Question
 
 

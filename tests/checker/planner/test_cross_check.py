@@ -9,7 +9,7 @@ from poqi.checking.question_report import build_report
 from poqi.checking.scope import Scope
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
-from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine
+from poqi_checker.poqi_protocol.plain_search_in_rounds.engine import PlainSearchEngine
 from poqi_checker.poqi_protocol.planner import cross_check
 from poqi_checker.poqi_protocol.planner.conclusion import conclude
 from poqi_checker.poqi_protocol.results.cache import notice_edits
@@ -46,7 +46,7 @@ def forbid_searches(monkeypatch, error: type[BaseException] = AssertionError) ->
     def fail(*_):
         raise error
 
-    monkeypatch.setattr(StateSetEngine, "answer", fail)
+    monkeypatch.setattr(PlainSearchEngine, "answer", fail)
 
 
 @pytest.mark.slow
@@ -126,13 +126,13 @@ def test_the_note_counts_the_cases_and_the_cache_keeps_them(monkeypatch) -> None
 @pytest.mark.slow
 def test_each_faulty_node_gets_a_case_before_the_rest(monkeypatch) -> None:
     harmless(monkeypatch)
-    liars, search = [], StateSetEngine.answer
+    liars, search = [], PlainSearchEngine.answer
 
     def note_liar(engine, case, *rest):
         liars.extend(case.byzantine)
         return search(engine, case, *rest)
 
-    monkeypatch.setattr(StateSetEngine, "answer", note_liar)
+    monkeypatch.setattr(PlainSearchEngine, "answer", note_liar)
     assert checked(asked(**SMALL))[1].endswith("in 12 of 12 cases with 1 sample")
     assert liars == [0, 0, 1, 2, 1, 2, 0, 0, 1, 1, 2, 2]
 

@@ -15,11 +15,11 @@ from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.adversary.planned_evidence import play_evidence
 from poqi_checker.poqi_protocol.conformance import explanation
-from poqi_checker.poqi_protocol.evidence import walks
 from poqi_checker.poqi_protocol.planner import edited_outcome, proof, termination
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.planner.searches import with_true_symmetry
 from poqi_checker.poqi_protocol.results.counterexamples import violates
+from poqi_checker.poqi_protocol.search_of_evidence import walks
 from poqi_checker.question import Question, properties_named
 from poqi_core.history import Facet
 from poqi_core.messages.valid_evidence import is_valid_evidence

@@ -2,11 +2,11 @@
 
 import pytest
 
-from poqi_checker.poqi_protocol.evidence.engine import SAMPLES_INTERACT
 from poqi_checker.poqi_protocol.planner import notes
 from poqi_checker.poqi_protocol.planner.notes import failure_notes
 from poqi_checker.poqi_protocol.planner.proof import NOT_COVERED
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Obstacle, PropertyResult
+from poqi_checker.poqi_protocol.search_of_evidence.engine import SAMPLES_INTERACT
 from poqi_checker.verdict import Verdict
 from poqi_core.readings import HARDENED, LITERAL
 from poqi_core.runs.faults_and_networks import SILENCE

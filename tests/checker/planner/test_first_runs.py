@@ -10,7 +10,7 @@ from poqi_checker.poqi_protocol.planner import parallel
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.first_runs import by_first_runs, by_further_runs
 from poqi_checker.poqi_protocol.planner.methods import ask_in_order
-from poqi_checker.poqi_protocol.planner.searches import by_composed, by_composed_alone
+from poqi_checker.poqi_protocol.planner.searches import by_views, by_views_alone
 from poqi_checker.poqi_protocol.results.verdicts import InstanceResult, Status
 from poqi_core.readings import HARDENED
 from poqi_core.runs.faults_and_networks import BYZANTINE, NONE
@@ -57,7 +57,7 @@ def test_only_the_limit_on_states_leaves_room_for_the_further_runs(limit, fault,
 
 
 @pytest.mark.parametrize(
-    ("method", "left", "states"), [(by_composed_alone, "unanimity", 0), (by_composed, "", 128)]
+    ("method", "left", "states"), [(by_views_alone, "unanimity", 0), (by_views, "", 128)]
 )
 def test_only_the_last_search_goes_on_after_an_unfinished_case(method, left, states, monkeypatch):
     end_each_case(monkeypatch)

@@ -85,7 +85,7 @@ def passes(monkeypatch) -> list:
     [
         (searches.by_evidence, {"readings": HARDENED}, (4 * 3**3, {CheckMethod.EVIDENCE}), False),
         (searches.by_all_nodes, {"readings": HARDENED}, (4 * 2**3, set()), True),
-        (searches.by_composed, {}, (4 * 2**3, {CheckMethod.COMPOSED}), False),
+        (searches.by_views, {}, (4 * 2**3, {CheckMethod.COMPOSED}), False),
     ],
 )
 def test_only_a_search_of_evidence_adds_abstentions(method, options, expected, omits, passes):

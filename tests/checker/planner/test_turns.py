@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from poqi_checker.budget import Resource
-from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine
+from poqi_checker.poqi_protocol.plain_search_in_rounds.engine import PlainSearchEngine
 from poqi_checker.poqi_protocol.planner import parallel
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.first_runs import by_first_runs, by_further_runs
@@ -40,7 +40,7 @@ def search(monkeypatch, tmp_path, rules) -> SimpleNamespace:
     rules.obstacle = "views leak"
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
     with_safeguards(monkeypatch, attacks_first=True)
-    monkeypatch.setattr(StateSetEngine, "answer", answer)
+    monkeypatch.setattr(PlainSearchEngine, "answer", answer)
     monkeypatch.setattr(parallel, "confirm", lambda *_: None)
     return script
 

@@ -15,7 +15,7 @@ from poqi_checker.answer import answer
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol.adversary.byzantine import EvidenceAdversary
-from poqi_checker.poqi_protocol.evidence.broadcast_search import broadcast_holds
+from poqi_checker.poqi_protocol.search_of_evidence.broadcast_search import broadcast_holds
 from poqi_checker.question import Question
 from poqi_core.messages.message_types import Evidence
 from poqi_core.properties import Predicted, Records, property_named

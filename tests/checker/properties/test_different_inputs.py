@@ -11,12 +11,12 @@ from typing import cast
 import pytest
 
 from poqi_checker.budget import Budget
-from poqi_checker.engine.macro_steps import MacroSteps
+from poqi_checker.engine.reduced_search import MacroSteps
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables
 from poqi_checker.instance import Instance, Pattern, parse_patterns
-from poqi_checker.poqi_protocol.monolithic.observers import RecordObserver
-from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem
+from poqi_checker.poqi_protocol.all_nodes.observers import RecordObserver
+from poqi_checker.poqi_protocol.all_nodes.system import PoqiSystem
 from poqi_checker.question import Question
 from poqi_core import HARDENED
 from poqi_core.history import Facet

@@ -8,9 +8,9 @@ import pytest
 
 from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.evidence import engine as evidence_engine
 from poqi_checker.poqi_protocol.planner import methods
 from poqi_checker.poqi_protocol.results.counterexamples import violates
+from poqi_checker.poqi_protocol.search_of_evidence import engine as evidence_engine
 from poqi_checker.question import Question
 from poqi_core.config import Config
 from poqi_core.messages.message_types import Evidence

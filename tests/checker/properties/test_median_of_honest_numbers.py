@@ -12,7 +12,7 @@ import pytest
 
 from poqi_checker.answer import answer
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.evidence import engine as evidence_engine
+from poqi_checker.poqi_protocol.search_of_evidence import engine as evidence_engine
 from poqi_checker.question import Question
 from poqi_core.properties import property_named
 from poqi_core.protocols.median import middle

@@ -12,8 +12,7 @@ import pytest
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.evidence import counts, engine
-from poqi_checker.poqi_protocol.monolithic import engine as monolithic
+from poqi_checker.poqi_protocol.all_nodes import engine as all_nodes
 from poqi_checker.poqi_protocol.planner import (
     all_cases,
     directed,
@@ -30,6 +29,7 @@ from poqi_checker.poqi_protocol.results.verdicts import (
     SearchResult,
     Status,
 )
+from poqi_checker.poqi_protocol.search_of_evidence import counts, engine
 from poqi_checker.question import Question, properties_named
 from poqi_checker.verdict import Verdict
 from poqi_core.node.state import initial
@@ -81,7 +81,7 @@ def endless_search(monkeypatch) -> None:
         unfinished = {entry.name: Status.UNFINISHED for group in groups for entry in group}
         yield SearchResult(unfinished, states=1)
 
-    monkeypatch.setattr(monolithic, "explore", explore)
+    monkeypatch.setattr(all_nodes, "explore", explore)
 
 
 has_endless_search = pytest.mark.usefixtures("endless_search")

@@ -12,8 +12,8 @@ import pytest
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
-from poqi_checker.poqi_protocol.evidence import engine as evidence_engine
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, QuestionResult
+from poqi_checker.poqi_protocol.search_of_evidence import engine as evidence_engine
 from poqi_checker.question import Question, properties_named
 from poqi_core.properties import PROPERTIES
 from poqi_core.readings import PROFILES

@@ -9,8 +9,8 @@ import pytest
 from poqi_checker import budget
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
-from poqi_checker.poqi_protocol.monolithic.state_sets_engine import suits_state_sets
-from poqi_checker.poqi_protocol.planner.searches import asks_for_state_sets
+from poqi_checker.poqi_protocol.plain_search_in_rounds.engine import suits_plain_search_in_rounds
+from poqi_checker.poqi_protocol.planner.searches import asks_for_plain_search_in_rounds
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_checker.question import Question
@@ -49,7 +49,7 @@ def full(names: str = "agreement", **options) -> Question:
     ],
 )
 def test_where_sets_are_kept(question: Question, has_sets: bool) -> None:
-    assert asks_for_state_sets(question, *question.properties) == has_sets
+    assert asks_for_plain_search_in_rounds(question, *question.properties) == has_sets
 
 
 def test_sets_of_states_judge_agreement_and_termination_together() -> None:
@@ -144,7 +144,9 @@ def test_an_early_decision_in_one_rare_state_is_found(monkeypatch) -> None:
 
 def compare_with_the_default(question: Question) -> Counter:
     """Let sets of states try each ``holds`` of the default; count the methods that they confirm."""
-    safety = [entry for entry in question.properties if suits_state_sets(question, entry)]
+    safety = [
+        entry for entry in question.properties if suits_plain_search_in_rounds(question, entry)
+    ]
     default = answer(question.about(safety), replace(QUICK, searches=question.fault != BYZANTINE))
     holding = {entry: one for entry, one in zip(safety, default.results, strict=True) if one}
     if holding:

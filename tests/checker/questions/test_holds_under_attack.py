@@ -13,9 +13,9 @@ import pytest
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
-from poqi_checker.poqi_protocol.evidence import engine
 from poqi_checker.poqi_protocol.planner import proof, termination
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
+from poqi_checker.poqi_protocol.search_of_evidence import engine
 from poqi_checker.question import Question
 from poqi_core.readings import PROFILES, REGISTER, with_changes
 from poqi_core.runs.faults_and_networks import FAULTS, NETWORKS

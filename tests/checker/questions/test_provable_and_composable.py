@@ -4,8 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from poqi_checker.composable import obstacle_in_options, obstacle_in_property
 from poqi_checker.provable import obstacle_to_agreement
+from poqi_checker.separate_views import obstacle_in_options, obstacle_in_property
 from poqi_core.readings import HARDENED, LITERAL, PAPER, SYNCHRONOUS
 from poqi_core.runs.faults_and_networks import SILENCE, Partition
 from tests.checker.helpers.partial_answers import asked

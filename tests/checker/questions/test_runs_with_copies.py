@@ -10,7 +10,7 @@ from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
 from poqi_checker.poqi_protocol.adversary.copy_runs import CopyRuns
 from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
-from poqi_checker.poqi_protocol.monolithic import state_sets_engine
+from poqi_checker.poqi_protocol.plain_search_in_rounds import engine as plain_engine
 from poqi_checker.poqi_protocol.planner import proof, runs_with_copies
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.results.counterexamples import violates
@@ -254,7 +254,7 @@ def test_a_named_engine_gives_the_verdict_unless_it_misses_the_violation(monkeyp
     edit(monkeypatch, published, "timers", "return ", "return None or ")
     question = asked("termination", case="AA?", nodes=3, network="rounds", engine="full")
     assert answer(question).results[0].method is CheckMethod.STATE_SETS
-    monkeypatch.setattr(state_sets_engine, "list_violations", lambda *_: ())
+    monkeypatch.setattr(plain_engine, "list_violations", lambda *_: ())
     (result,) = answer(question).results
     assert (result.verdict, result.method) == (Verdict.VIOLATED, CheckMethod.LIAR_COPIES)
 

@@ -7,7 +7,7 @@ import pytest
 
 import poqi_traces
 from poqi_checker.poqi_protocol.adversary import simulation
-from poqi_checker.poqi_protocol.compositional.replay import in_rounds
+from poqi_checker.poqi_protocol.search_by_views.replay import in_rounds
 from poqi_checker.question import Question
 from poqi_core.properties import property_named
 from poqi_core.readings import HARDENED, PAPER

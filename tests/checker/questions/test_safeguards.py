@@ -26,10 +26,10 @@ MAY_ASK = {
     "the decision": "safeguards answer",
     "what is used outside of a check": "question instance analyses/worst_case",
     "what names the code": "results/cache results/check_identity results/tested_in_ci",
-    "tests and proofs that are kept under the code": "monolithic/premises compositional/premises "
+    "tests and proofs that are kept under the code": "all_nodes/premises search_by_views/premises "
     "conformance/check conformance/shipped",
     "what needs the places of the edits": "abstraction/any_sample abstraction/scan "
-    "assumptions/open_fields compositional/named_fields",
+    "assumptions/open_fields search_by_views/named_fields",
 }
 
 

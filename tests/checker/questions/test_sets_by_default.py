@@ -6,9 +6,9 @@ import pytest
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
-from poqi_checker.poqi_protocol.compositional.engine import ComposedEngine
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult
+from poqi_checker.poqi_protocol.search_by_views.engine import SearchByViews
 from poqi_checker.verdict import Verdict
 from poqi_core.readings import EXPERIMENTS
 from poqi_core.runs.faults_and_networks import CRASH, NONE, SILENCE
@@ -52,14 +52,14 @@ def test_the_default_gives_the_answer_of_the_plain_search(names: str, options: d
 )
 def test_sets_take_the_cases_that_views_leave_open(left: int, method, monkeypatch) -> None:
     question = asked(nodes=3, network="rounds", byzantine=(0,), views=1)
-    cases, explore = tuple(question.instances()), ComposedEngine.explore
+    cases, explore = tuple(question.instances()), SearchByViews.explore
     assert len(cases) == 2
 
     def leave_open(engine, case, *rest):
         found = explore(engine, case, *rest)
         return found._replace(findings={}) if case in cases[:left] else found
 
-    monkeypatch.setattr(ComposedEngine, "explore", leave_open)
+    monkeypatch.setattr(SearchByViews, "explore", leave_open)
     sweep = InstanceSweep(question, cases, QUICK, None, {"agreement": CheckMethod.COMPOSED})
     (result,) = sweep.answer().results
     assert (result.verdict, result.method) == (Verdict.HOLDS, method)

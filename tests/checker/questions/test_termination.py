@@ -18,8 +18,8 @@ import pytest
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.monolithic.observers import RecordObserver
-from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem
+from poqi_checker.poqi_protocol.all_nodes.observers import RecordObserver
+from poqi_checker.poqi_protocol.all_nodes.system import PoqiSystem
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
 from poqi_checker.question import Question
 from poqi_checker.system import Event, Message, Seen, Shown, State

@@ -1,7 +1,7 @@
 """Each verdict names its method, and the states that this method has visited.
 
 The counts come from :mod:`poqi_checker.poqi_protocol.planner.parallel` and
-:mod:`poqi_checker.poqi_protocol.compositional.engine`.
+:mod:`poqi_checker.poqi_protocol.search_by_views.engine`.
 """
 
 from dataclasses import replace
@@ -11,8 +11,6 @@ import pytest
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
-from poqi_checker.poqi_protocol.compositional import alone
-from poqi_checker.poqi_protocol.compositional.any_order import decides_one_label
 from poqi_checker.poqi_protocol.results.verdicts import (
     CheckMethod,
     PropertyResult,
@@ -20,6 +18,8 @@ from poqi_checker.poqi_protocol.results.verdicts import (
     Status,
     unanswered,
 )
+from poqi_checker.poqi_protocol.search_by_views import alone
+from poqi_checker.poqi_protocol.search_by_views.any_order import decides_one_label
 from poqi_checker.verdict import Verdict
 from tests.checker.helpers.partial_answers import asked
 

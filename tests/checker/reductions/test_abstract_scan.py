@@ -21,7 +21,7 @@ from poqi_core.runs.faults_and_networks import NONE
 from tests.checker.helpers.edited_functions import edit, run_source
 from tests.checker.helpers.partial_answers import asked
 from tests.checker.reductions.test_abstraction import AGREEMENT, FIELDS, known_premises
-from tests.checker.reductions.test_state_sets import case_of
+from tests.checker.reductions.test_plain_search_in_rounds import case_of
 
 __all__ = ["known_premises"]
 

@@ -17,10 +17,8 @@ from poqi_checker.poqi_protocol.abstraction import steps as abstract_steps
 from poqi_checker.poqi_protocol.abstraction.engine import AbstractEngine, list_attempts
 from poqi_checker.poqi_protocol.abstraction.search import AbstractRules, OutdatedError
 from poqi_checker.poqi_protocol.abstraction.steps import UnsupportedError
-from poqi_checker.poqi_protocol.monolithic import (
-    state_sets_engine,
-)
-from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine
+from poqi_checker.poqi_protocol.plain_search_in_rounds import engine as plain_engine
+from poqi_checker.poqi_protocol.plain_search_in_rounds.engine import PlainSearchEngine
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_checker.verdict import Verdict
@@ -33,7 +31,7 @@ from poqi_core.readings import PAPER
 from poqi_core.runs.faults_and_networks import BYZANTINE, CRASH, FAULTS, NONE
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked
-from tests.checker.reductions.test_state_sets import case_of, draw_case, list_records
+from tests.checker.reductions.test_plain_search_in_rounds import case_of, draw_case, list_records
 from tests.soaking import scaled, seed_range
 
 FIELDS = "heard", "rewards"
@@ -59,7 +57,7 @@ CONDITIONS = (
 @pytest.fixture(autouse=True)
 def known_premises(monkeypatch) -> None:
     """Spare the tests of the premises, which would take most of the time; no edit breaks one."""
-    for module in state_sets_engine, abstract_engine:
+    for module in plain_engine, abstract_engine:
         monkeypatch.setattr(module, "may_skip_ignored", lambda _: True)
     for module in abstract_scan, edited_lines:  # An edit in memory is scanned in any case.
         monkeypatch.setattr(module, "edited_rules", lambda: ())
@@ -74,7 +72,7 @@ def summarise(search, case: Instance, budget: Budget) -> set:
 
 
 def search_exactly(case: Instance, most_states: int | None = None) -> set:
-    search = StateSetEngine().build_search(case, WITHOUT_REWARDS)
+    search = PlainSearchEngine().build_search(case, WITHOUT_REWARDS)
     return summarise(search, case, Budget(states=most_states))
 
 

@@ -6,12 +6,12 @@ import pytest
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
-from poqi_checker.poqi_protocol.compositional.conditions import obstacle_to_composition
-from poqi_checker.poqi_protocol.evidence.counts import holding_by_counts
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
+from poqi_checker.poqi_protocol.search_by_views.conditions import obstacle_to_separate_views
+from poqi_checker.poqi_protocol.search_of_evidence.counts import holding_by_counts
 from poqi_checker.question import Question, TooManyInstancesError, properties_named
 from poqi_checker.verdict import Verdict
 from poqi_core.protocols import outcome_from_evidence, plurality, published
@@ -34,7 +34,7 @@ def case_by_case(question: Question) -> dict[str, tuple[Verdict, bool]]:
     for entry in question.properties:
         if question.config.uses_evidence:
             methods[entry.name] = CheckMethod.PROOF
-        elif obstacle_to_composition(question, entry) is None:
+        elif obstacle_to_separate_views(question, entry) is None:
             methods[entry.name] = CheckMethod.COMPOSED
     cases = tuple(question.instances())
     sweep = InstanceSweep(question, cases, Limits(shortest_work=0), None, methods)

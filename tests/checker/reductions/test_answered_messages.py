@@ -14,17 +14,17 @@ from poqi_checker.poqi_protocol.adversary.phases import Adversary, play_by_phase
 from poqi_checker.poqi_protocol.adversary.player import Player
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
 from poqi_checker.poqi_protocol.adversary.uniform import play_uniformly
+from poqi_checker.poqi_protocol.all_nodes import premises
+from poqi_checker.poqi_protocol.all_nodes.premises import ignored_events_have_no_effect
 from poqi_checker.poqi_protocol.assumptions.answers import notes_what_it_answers
 from poqi_checker.poqi_protocol.assumptions.authors import ignores_impostors
 from poqi_checker.poqi_protocol.assumptions.other_views import heeds_other_views
 from poqi_checker.poqi_protocol.assumptions.timers import find_omitted_timer
-from poqi_checker.poqi_protocol.compositional.independence import views_are_independent
-from poqi_checker.poqi_protocol.compositional.premises import meets_premises
-from poqi_checker.poqi_protocol.monolithic import premises
-from poqi_checker.poqi_protocol.monolithic.premises import ignored_events_have_no_effect
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.tested_premises import with_tested_premises
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Status
+from poqi_checker.poqi_protocol.search_by_views.independence import views_are_independent
+from poqi_checker.poqi_protocol.search_by_views.premises import meets_premises
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_core import history

@@ -5,8 +5,8 @@ from dataclasses import replace
 import pytest
 
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
-from poqi_checker.poqi_protocol.compositional.premises import broken_premise
 from poqi_checker.poqi_protocol.results.verdicts import Status
+from poqi_checker.poqi_protocol.search_by_views.premises import broken_premise
 from poqi_core.config import Config
 from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_types import (

@@ -11,13 +11,13 @@ from poqi.checking.scope import Scope
 from poqi.checking.trust import describe_alarms
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
+from poqi_checker.poqi_protocol.all_nodes.premises import ignored_events_have_no_effect
 from poqi_checker.poqi_protocol.assumptions import node_steps
 from poqi_checker.poqi_protocol.assumptions.node_steps import list_node_steps
 from poqi_checker.poqi_protocol.assumptions.omitted_lies import find_omitted_lie
 from poqi_checker.poqi_protocol.assumptions.scores import find_scores_in_rewards, find_use_of_scores
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
 from poqi_checker.poqi_protocol.assumptions.timers import find_omitted_timer
-from poqi_checker.poqi_protocol.monolithic.premises import ignored_events_have_no_effect
 from poqi_checker.poqi_protocol.planner import hidden_behaviour
 from poqi_checker.poqi_protocol.planner.hidden_behaviour import list_tested_bounds
 from poqi_checker.poqi_protocol.results.cache import notice_edits

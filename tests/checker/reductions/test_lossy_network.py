@@ -18,8 +18,8 @@ from poqi_core.readings import PAPER
 from poqi_core.runs.faults_and_networks import BYZANTINE, CRASH, NONE, SILENCE, Partition
 from tests.checker.helpers.partial_answers import asked, verdicts
 from tests.checker.helpers.random_questions_for_views import (
-    composable_questions,
-    composable_questions_of_two_samples,
+    questions_for_views,
+    questions_for_views_of_two_samples,
 )
 from tests.soaking import scaled, seed_range
 
@@ -60,7 +60,7 @@ def compare(question: Question, states: int | None = None) -> Counter:
     return compared
 
 
-@pytest.mark.parametrize("draw", [composable_questions, composable_questions_of_two_samples])
+@pytest.mark.parametrize("draw", [questions_for_views, questions_for_views_of_two_samples])
 def test_composed_views_agree_with_the_plain_search(draw) -> None:
     seeds, compared = seed_range(ci=3, soak=60, first=3), Counter()
     small = (one for one in draw(seeds.start) if one.nodes <= 3 and not one.config.has_timers)

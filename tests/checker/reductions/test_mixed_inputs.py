@@ -14,9 +14,9 @@ import pytest
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.abstraction.steps import AbstractSteps, apply_writes
-from poqi_checker.poqi_protocol.compositional.named_fields import find_named_field
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.vacuity import by_bounds
+from poqi_checker.poqi_protocol.search_by_views.named_fields import find_named_field
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_core.config import Config
@@ -34,7 +34,7 @@ from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked
 from tests.checker.helpers.round_sets import reach_by_round_sets
 from tests.checker.helpers.unsafe_edits import before_counting, harmless
-from tests.checker.reductions.test_state_sets import case_of
+from tests.checker.reductions.test_plain_search_in_rounds import case_of
 from tests.soaking import seed_range
 
 TIMEOUTS = replace(PAPER, timeout="vote")

@@ -7,13 +7,13 @@ import pytest
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import is_renaming, parse_patterns
-from poqi_checker.poqi_protocol.compositional.engine import ComposedEngine
-from poqi_checker.poqi_protocol.monolithic import engine
+from poqi_checker.poqi_protocol.all_nodes import engine
 from poqi_checker.poqi_protocol.planner import searches
 from poqi_checker.poqi_protocol.planner.effort import Effort
-from poqi_checker.poqi_protocol.planner.searches import by_composed, with_true_symmetry
+from poqi_checker.poqi_protocol.planner.searches import by_views, with_true_symmetry
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, SearchResult
+from poqi_checker.poqi_protocol.search_by_views.engine import SearchByViews
 from poqi_checker.verdict import Verdict
 from poqi_core.protocols import published
 from poqi_core.runs.faults_and_networks import NONE
@@ -116,9 +116,9 @@ def test_a_holds_with_renamed_cases_left_out_is_one_by_views(monkeypatch) -> Non
     """Even if the search by views leaves each listed case to a search of all nodes."""
     harmless(monkeypatch)
     notice_edits()
-    monkeypatch.setattr(ComposedEngine, "explore", lambda *_: SearchResult({}))
+    monkeypatch.setattr(SearchByViews, "explore", lambda *_: SearchResult({}))
     for case, method in (None, CheckMethod.COMPOSED), ("AAA", CheckMethod.STATE_SETS):
         partial = begun(asked(nodes=3, faults=0, network="rounds", views=1, case=case))
-        by_composed(partial, partial.question)
+        by_views(partial, partial.question)
         (result,) = partial.found.results
         assert (result.verdict, result.method) == (Verdict.HOLDS, method)

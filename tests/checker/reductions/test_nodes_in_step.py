@@ -1,6 +1,6 @@
 """Single views settle several samples only where a search of each case agrees.
 
-Tests of ``planner.all_cases``, ``compositional.any_order`` and ``compositional.alone``.
+Tests of ``planner.all_cases``, ``search_by_views.any_order`` and ``search_by_views.alone``.
 """
 
 from dataclasses import replace
@@ -13,12 +13,12 @@ from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol.analyses.worst_case import PublishedProtocol
-from poqi_checker.poqi_protocol.compositional.alone import decides_in_order
-from poqi_checker.poqi_protocol.compositional.any_order import avoids_conflict, keeps_in_step
 from poqi_checker.poqi_protocol.planner.all_cases import by_single_views
 from poqi_checker.poqi_protocol.planner.methods import METHODS, ask
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
+from poqi_checker.poqi_protocol.search_by_views.alone import decides_in_order
+from poqi_checker.poqi_protocol.search_by_views.any_order import avoids_conflict, keeps_in_step
 from poqi_checker.question import Question
 from poqi_core.protocols import published
 from poqi_core.readings import PAPER

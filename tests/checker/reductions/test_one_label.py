@@ -7,7 +7,7 @@ import pytest
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Budget, Limits
-from poqi_checker.poqi_protocol.monolithic.engine import explore
+from poqi_checker.poqi_protocol.all_nodes.engine import explore
 from poqi_checker.poqi_protocol.planner import one_label
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_core.protocols import hardened

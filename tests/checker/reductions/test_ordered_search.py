@@ -6,9 +6,9 @@ from random import Random
 import pytest
 
 from poqi_checker.budget import Budget
+from poqi_checker.poqi_protocol import ordered_search
 from poqi_checker.poqi_protocol.adversary.ordered_runs import play_in_order, up_to_ordered_violation
-from poqi_checker.poqi_protocol.monolithic import ordered_search
-from poqi_checker.poqi_protocol.monolithic.ordered_search import OrderedSearch
+from poqi_checker.poqi_protocol.ordered_search import OrderedSearch
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_core.history import EVERY_FACET
 from poqi_core.properties import Property

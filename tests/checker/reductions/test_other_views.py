@@ -13,15 +13,15 @@ from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages, l
 from poqi_checker.poqi_protocol.adversary.player import Player
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
 from poqi_checker.poqi_protocol.adversary.uniform import play_uniformly
+from poqi_checker.poqi_protocol.all_nodes import engine, system
+from poqi_checker.poqi_protocol.all_nodes.premises import ignored_events_have_no_effect
 from poqi_checker.poqi_protocol.analyses.worst_case import PublishedProtocol
 from poqi_checker.poqi_protocol.assumptions.other_views import heeds_other_views
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
-from poqi_checker.poqi_protocol.compositional.conditions import obstacle_to_composition
-from poqi_checker.poqi_protocol.monolithic import engine, system
-from poqi_checker.poqi_protocol.monolithic.premises import ignored_events_have_no_effect
 from poqi_checker.poqi_protocol.planner.all_cases import obstacle_to_one_node, obstacle_to_views
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.results.cache import notice_edits
+from poqi_checker.poqi_protocol.search_by_views.conditions import obstacle_to_separate_views
 from poqi_checker.question import Question
 from poqi_core import HARDENED, PAPER, Config, Received
 from poqi_core.messages.message_types import PrePrepare, view_of
@@ -59,7 +59,7 @@ def searches_alone(monkeypatch):
 @pytest.mark.parametrize("samples", [1, 2])
 def test_each_search_by_views_steps_aside_and_says_why(samples: int) -> None:
     question = asked("agreement", VOTE, samples=samples)
-    for obstacle in obstacle_to_composition, obstacle_to_one_node, obstacle_to_views:
+    for obstacle in obstacle_to_separate_views, obstacle_to_one_node, obstacle_to_views:
         assert "causes votes in other views" in obstacle(question, question.properties[0])
     with pytest.raises(QuestionError, match="needs other_view=ignore"):
         PublishedProtocol(4, 1, VOTE)

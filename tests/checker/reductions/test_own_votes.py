@@ -17,16 +17,16 @@ from poqi_core.runs.faults_and_networks import FAULTS
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.random_questions import questions_about_faults
 from tests.checker.helpers.random_questions_for_views import (
-    composable_questions,
-    composable_questions_of_two_samples,
+    questions_for_views,
+    questions_for_views_of_two_samples,
 )
 from tests.checker.helpers.safeguards import obstacle_to_views
-from tests.checker.reductions.test_composed_engine_against_full_search import (
+from tests.checker.reductions.test_lock_step_search import compare_with_a_plain_search
+from tests.checker.reductions.test_search_by_views_against_plain_search import (
     assert_same_verdicts,
     assert_shown,
     unreduced,
 )
-from tests.checker.reductions.test_lock_step_search import compare_with_a_plain_search
 from tests.soaking import in_soak, scaled
 
 RETURNED = replace(PAPER, own_vote="returned")
@@ -43,7 +43,7 @@ def with_returns(questions: Iterable[Question]) -> Iterator[Question]:
 @pytest.mark.slow
 def test_composed_views_have_the_verdicts_of_a_full_search() -> None:
     number, nodes, states = scaled(ci=(10, 3, 300), soak=(150, 4, 2_000))
-    flats = unreduced(with_returns(composable_questions(200, nodes)), states)
+    flats = unreduced(with_returns(questions_for_views(200, nodes)), states)
     violated = [assert_same_verdicts(flat) for flat in islice(flats, number)]
     assert any("unanimity" in names for names in violated)
     assert any("unanimity" not in names for names in violated)
@@ -53,7 +53,7 @@ def test_composed_views_have_the_verdicts_of_a_full_search() -> None:
 def test_composed_views_have_the_records_of_two_samples() -> None:
     number, states = scaled(ci=(8, 400), soak=(50, 3_000))
     decisions = set()
-    questions = with_returns(composable_questions_of_two_samples(0))
+    questions = with_returns(questions_for_views_of_two_samples(0))
     for flat in islice(unreduced(questions, states), number):
         assert_shown(flat.instance, flat.records, range(len(flat.instance.honest)))
         assert_same_verdicts(flat)

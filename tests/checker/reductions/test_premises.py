@@ -7,8 +7,8 @@ from random import Random
 
 import pytest
 
-from poqi_checker.poqi_protocol.compositional.premises import broken_premise
 from poqi_checker.poqi_protocol.results.cache import notice_edits
+from poqi_checker.poqi_protocol.search_by_views.premises import broken_premise
 from poqi_core.config import Config
 from poqi_core.protocols import published
 from poqi_core.readings import PAPER, with_changes

@@ -3,13 +3,14 @@
 import pytest
 
 from poqi_checker.budget import Budget
+from poqi_checker.poqi_protocol import ordered_search
 from poqi_checker.poqi_protocol.adversary import byzantine
-from poqi_checker.poqi_protocol.compositional import conditions
-from poqi_checker.poqi_protocol.monolithic import engine, ordered_search, premises
-from poqi_checker.poqi_protocol.monolithic.ordered_search import OrderedSearch
-from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem, PossibleEvent
+from poqi_checker.poqi_protocol.all_nodes import engine, premises
+from poqi_checker.poqi_protocol.all_nodes.system import PoqiSystem, PossibleEvent
+from poqi_checker.poqi_protocol.ordered_search import OrderedSearch
 from poqi_checker.poqi_protocol.planner.methods import METHODS
 from poqi_checker.poqi_protocol.results.cache import notice_edits
+from poqi_checker.poqi_protocol.search_by_views import conditions
 from poqi_core.config import Config
 from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_content import MessageContent, message_of

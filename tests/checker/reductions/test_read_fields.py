@@ -12,9 +12,9 @@ from poqi_checker.field_watch import watching_fields
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
 from poqi_checker.poqi_protocol.assumptions.node_steps import list_node_steps
 from poqi_checker.poqi_protocol.assumptions.open_fields import list_open_fields
-from poqi_checker.poqi_protocol.compositional.named_fields import find_named_field
-from poqi_checker.poqi_protocol.compositional.premises import broken_premise
 from poqi_checker.poqi_protocol.results.cache import notice_edits
+from poqi_checker.poqi_protocol.search_by_views.named_fields import find_named_field
+from poqi_checker.poqi_protocol.search_by_views.premises import broken_premise
 from poqi_checker.verdict import Verdict
 from poqi_core.config import Config
 from poqi_core.protocols import published

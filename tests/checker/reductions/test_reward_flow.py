@@ -4,9 +4,9 @@ import re
 
 import pytest
 
-from poqi_checker.poqi_protocol.compositional.premises import broken_premise
-from poqi_checker.poqi_protocol.compositional.reward_flow import find_steering_reward
 from poqi_checker.poqi_protocol.results.cache import notice_edits
+from poqi_checker.poqi_protocol.search_by_views.premises import broken_premise
+from poqi_checker.poqi_protocol.search_by_views.reward_flow import find_steering_reward
 from poqi_core import Config
 from poqi_core.protocols import published, rules
 from tests.checker.helpers.edited_functions import edit, run_source

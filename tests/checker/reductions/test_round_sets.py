@@ -17,7 +17,7 @@ from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.plain_rounds import PlainRounds
 from tests.checker.helpers.round_sets import Reached, TooLargeError, reach_by_round_sets
 from tests.checker.helpers.written_edits import VOTE, applied, write_edits
-from tests.checker.reductions.test_state_sets import TIMERS, case_of, draw_case
+from tests.checker.reductions.test_plain_search_in_rounds import TIMERS, case_of, draw_case
 from tests.soaking import scaled, seed_range
 
 

@@ -10,13 +10,13 @@ from typing import NamedTuple, TypeAlias
 import pytest
 
 from poqi_checker.budget import Budget
-from poqi_checker.engine.interleavings import Interleavings
+from poqi_checker.engine.plain_search import Interleavings
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables
 from poqi_checker.instance import Instance, parse_patterns
 from poqi_checker.poqi_protocol.adversary.byzantine import label_messages
-from poqi_checker.poqi_protocol.monolithic.observers import RecordObserver
-from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem
+from poqi_checker.poqi_protocol.all_nodes.observers import RecordObserver
+from poqi_checker.poqi_protocol.all_nodes.system import PoqiSystem
 from poqi_checker.question import Question
 from poqi_core.history import EVERY_FACET, Record, extend_record
 from poqi_core.messages.events import CollectionClosed, Event, Received, Sample, TimeOut

@@ -3,9 +3,9 @@
 from itertools import islice
 
 from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
-from poqi_checker.poqi_protocol.monolithic.skipped_events import premise_of
-from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem
-from poqi_checker.poqi_protocol.plain_search.node_events import NodeEvents, SharedRules
+from poqi_checker.poqi_protocol.all_nodes.node_events import NodeEvents, SharedRules
+from poqi_checker.poqi_protocol.all_nodes.skipped_events import premise_of
+from poqi_checker.poqi_protocol.all_nodes.system import PoqiSystem
 from poqi_core.messages.events import Sample
 from tests.checker.helpers.random_questions import questions_in_small_rounds
 from tests.soaking import scaled

@@ -6,8 +6,8 @@ import pytest
 
 from poqi_checker.engine.transition_table import Tables
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.monolithic import premises
-from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem, can_wait
+from poqi_checker.poqi_protocol.all_nodes import premises
+from poqi_checker.poqi_protocol.all_nodes.system import PoqiSystem, can_wait
 from poqi_core.config import Config
 from poqi_core.messages.events import Received
 from poqi_core.node.state import NodeState

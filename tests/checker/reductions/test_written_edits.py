@@ -14,8 +14,8 @@ from tempfile import TemporaryDirectory
 import pytest
 
 from poqi_checker.poqi_protocol.adversary import byzantine
-from poqi_checker.poqi_protocol.monolithic import state_sets_engine
-from poqi_checker.poqi_protocol.plain_search.node_events import NodeEvents
+from poqi_checker.poqi_protocol.all_nodes.node_events import NodeEvents
+from poqi_checker.poqi_protocol.plain_search_in_rounds import engine as plain_engine
 from poqi_checker.poqi_protocol.planner import read_fields, searches
 from poqi_core.properties import property_named
 from poqi_core.protocols import published
@@ -121,7 +121,7 @@ def test_a_search_without_accepted_abstentions_is_noticed(monkeypatch) -> None:
 
 def test_a_false_holds_is_noticed(monkeypatch) -> None:
     assert try_case(SMALL[0]).outcome == SAME
-    monkeypatch.setattr(state_sets_engine, "list_violations", lambda *_: ())
+    monkeypatch.setattr(plain_engine, "list_violations", lambda *_: ())
     trial = try_case(SMALL[0])
     assert (trial.outcome, "termination holds" in trial.why) == (DIFFERING, True)
 

@@ -18,12 +18,12 @@ from poqi.checking.verdicts import build_verdict
 from poqi.comparing.comparison import Comparison
 from poqi.main import main
 from poqi_checker.budget import Resource
-from poqi_checker.composable import obstacle_in_options
-from poqi_checker.poqi_protocol.compositional import conditions
 from poqi_checker.poqi_protocol.conformance.explanation import Premise
 from poqi_checker.poqi_protocol.planner.notes import list_obstacles, select_main_notes
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Obstacle
+from poqi_checker.poqi_protocol.search_by_views import conditions
 from poqi_checker.reasons import CausedByRules
+from poqi_checker.separate_views import obstacle_in_options
 from poqi_core.config import Config
 from poqi_core.messages.events import Received, Sample
 from poqi_core.node.state import initial

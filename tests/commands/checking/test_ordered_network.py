@@ -9,9 +9,9 @@ import pytest
 import poqi
 import poqi_traces
 from poqi.main import main
+from poqi_checker.poqi_protocol import ordered_search
 from poqi_checker.poqi_protocol.adversary import ordered_runs
 from poqi_checker.poqi_protocol.adversary.ordered_runs import up_to_ordered_violation
-from poqi_checker.poqi_protocol.monolithic import ordered_search
 from poqi_checker.poqi_protocol.planner import common_order
 from poqi_checker.poqi_protocol.results.counterexamples import CheckerError
 from poqi_core.history import Facet

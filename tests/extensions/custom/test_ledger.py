@@ -8,7 +8,7 @@ import json
 import pytest
 
 from poqi_checker.budget import Budget
-from poqi_checker.engine.interleavings import Interleavings
+from poqi_checker.engine.plain_search import Interleavings
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables
 from poqi_checker.model import Model

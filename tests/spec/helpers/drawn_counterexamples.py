@@ -3,8 +3,8 @@
 from random import Random
 
 import poqi
-from poqi_checker.composable import obstacle_in_readings
 from poqi_checker.question import Question
+from poqi_checker.separate_views import obstacle_in_readings
 from poqi_core.config import Config, ConfigError
 from poqi_core.messages.prediction import Batch
 from poqi_core.readings import PROFILES, REGISTER, with_changes

@@ -10,12 +10,12 @@ from itertools import chain, product
 from typing import NamedTuple
 
 from poqi_checker.budget import Budget
-from poqi_checker.engine.interleavings import Interleavings
+from poqi_checker.engine.plain_search import Interleavings
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.monolithic.observers import RecordObserver
-from poqi_checker.poqi_protocol.monolithic.system import HonestMessage, PoqiSystem, PossibleEvent
+from poqi_checker.poqi_protocol.all_nodes.observers import RecordObserver
+from poqi_checker.poqi_protocol.all_nodes.system import HonestMessage, PoqiSystem, PossibleEvent
 from poqi_core.history import Record
 from poqi_core.messages.events import BallotTimeOut, Event, Received, RoundEnded, Sample, TimeOut
 from poqi_core.messages.quoted_signatures import Statement

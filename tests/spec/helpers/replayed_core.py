@@ -3,7 +3,7 @@
 from typing import NamedTuple
 
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.monolithic.system import HonestMessage, PoqiSystem, PossibleEvent
+from poqi_checker.poqi_protocol.all_nodes.system import HonestMessage, PoqiSystem, PossibleEvent
 from poqi_core.history import EVERY_FACET, Record, extend_record
 from poqi_core.messages.events import Event
 from poqi_core.node.state import NodeState

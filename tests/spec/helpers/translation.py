@@ -5,7 +5,7 @@ from itertools import islice, product
 
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.byzantine import EvidenceAdversary
-from poqi_checker.poqi_protocol.monolithic.system import HonestMessage
+from poqi_checker.poqi_protocol.all_nodes.system import HonestMessage
 from poqi_core.messages.events import (
     Sample,
 )

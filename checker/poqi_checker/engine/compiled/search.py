@@ -1,7 +1,7 @@
 """Main loop of the ``fast`` engine: search level by level, then trace back from a violation.
 
 The engine finds the same global states, transitions and levels as a search of
-:class:`.interleavings.Interleavings`.  A *level* contains all global states at the same distance
+:class:`..plain_search.Interleavings`.  A *level* contains all global states at the same distance
 from the initial ones.
 
 The protocol's function ``step`` is called once for each state and event of a process.  After each

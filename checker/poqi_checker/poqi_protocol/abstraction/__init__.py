@@ -1,6 +1,6 @@
 """The plain search with fields of a node's state left open, as ``--abstract`` asks.
 
-Read :mod:`..plain_search` first, and then:
+Read :mod:`..plain_search_in_rounds` first, and then:
 
 1. :mod:`.steps`: the steps of a node whose fields range over pools, and why they lose no run.
 2. :mod:`.scan`: what keeps a rule from telling such a state from a real one.

@@ -62,7 +62,7 @@ from poqi_checker.poqi_protocol.abstraction.steps import (
 from poqi_checker.poqi_protocol.assumptions.added_messages import contents, message_of
 from poqi_checker.poqi_protocol.assumptions.authors import impostures
 from poqi_checker.poqi_protocol.assumptions.open_fields import list_variants
-from poqi_checker.poqi_protocol.plain_search.state_sets import GlobalState, Mail, StateSet
+from poqi_checker.poqi_protocol.plain_search_in_rounds.search import GlobalState, Mail, StateSet
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_common.core_edits import edited_rules
 from poqi_core.config import Config

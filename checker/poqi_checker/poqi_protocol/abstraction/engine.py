@@ -24,17 +24,17 @@ from poqi_checker.poqi_protocol.abstraction.search import (
 )
 from poqi_checker.poqi_protocol.abstraction.steps import AbstractSteps
 from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
-from poqi_checker.poqi_protocol.monolithic.observers import RecordObserver
-from poqi_checker.poqi_protocol.monolithic.premises import may_skip_ignored
-from poqi_checker.poqi_protocol.monolithic.skipped_events import premise_of
-from poqi_checker.poqi_protocol.monolithic.state_sets_engine import (
-    StateSetEngine,
+from poqi_checker.poqi_protocol.all_nodes.observers import RecordObserver
+from poqi_checker.poqi_protocol.all_nodes.premises import may_skip_ignored
+from poqi_checker.poqi_protocol.all_nodes.skipped_events import premise_of
+from poqi_checker.poqi_protocol.all_nodes.system import PoqiSystem
+from poqi_checker.poqi_protocol.plain_search_in_rounds.engine import (
+    PlainSearchEngine,
     judge_unviolated,
     list_violations,
 )
-from poqi_checker.poqi_protocol.monolithic.system import PoqiSystem
-from poqi_checker.poqi_protocol.plain_search.state_sets import GlobalState
-from poqi_checker.poqi_protocol.plain_search.state_sets_run import rebuild_deliveries
+from poqi_checker.poqi_protocol.plain_search_in_rounds.search import GlobalState
+from poqi_checker.poqi_protocol.plain_search_in_rounds.violating_run import rebuild_deliveries
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import Finding, RulesMet, SearchResult, Status
 from poqi_core.history import Facet
@@ -67,7 +67,7 @@ def list_attempts(
         yield search(AbstractRounds(events, facets), runs)
 
 
-class AbstractEngine(StateSetEngine):
+class AbstractEngine(PlainSearchEngine):
     """The searches of consecutive ``cases``, with these ``fields`` of the state abstracted.
 
     Cases of one sample soon reach the same states, so those of one kind are searched together.

@@ -1,4 +1,4 @@
-"""The search of :mod:`..plain_search.state_sets`, on the abstract states of :mod:`.steps`.
+"""The search of :mod:`..plain_search_in_rounds.search`, on the abstract states of :mod:`.steps`.
 
 Each class here extends one of the exact search, which knows nothing of them.  They add this:
 
@@ -19,12 +19,12 @@ from poqi_checker.poqi_protocol.abstraction.steps import (
     Transition,
     apply_writes,
 )
-from poqi_checker.poqi_protocol.plain_search.node_events import NodeEvents, SharedRules
-from poqi_checker.poqi_protocol.plain_search.quiet_lies import QuietLies
-from poqi_checker.poqi_protocol.plain_search.state_sets import (
+from poqi_checker.poqi_protocol.all_nodes.node_events import NodeEvents, SharedRules
+from poqi_checker.poqi_protocol.plain_search_in_rounds.quiet_lies import QuietLies
+from poqi_checker.poqi_protocol.plain_search_in_rounds.search import (
     GlobalState,
     NodeRounds,
-    StateSetSearch,
+    PlainSearchInRounds,
 )
 from poqi_core.history import Facet
 from poqi_core.messages.events import Event
@@ -224,14 +224,14 @@ class AbstractRounds(NodeRounds):
         return [after for pick in picks for after in take(fork, record, pick)]
 
 
-class AbstractSearch(StateSetSearch):
+class AbstractSearch(PlainSearchInRounds):
     """The search of the cases of ``runs``, which have the same liars and the same lies."""
 
     _rules: AbstractRules
 
     def __init__(self, nodes: AbstractRounds, runs: Sequence[Run]) -> None:
         super().__init__(nodes, runs[0])
-        self._cases = [StateSetSearch(nodes, run) for run in runs]
+        self._cases = [PlainSearchInRounds(nodes, run) for run in runs]
         self._rules_of_cases = [self._rules.with_predictions_of(run) for run in runs]
         self._due_without_mail = cache(self._find_due_in_all_cases)
 

@@ -24,9 +24,9 @@ Two things could break this, and both raise :class:`UnsupportedError`:
 So a ``holds`` is sound whichever fields are abstracted.  An abstract run need not be a real one.
 
 **What is trusted.**  ``step`` is pure.  With abstracted rewards, honest messages quote the reward 0
-as lies do, until the rules read a quote.  The premises of :mod:`..plain_search.state_sets` must
-hold for every choice from the pools; they are tested on real states only.  The scan knows the usual
-ways to spell what it looks for.
+as lies do, until the rules read a quote.  The premises of :mod:`..plain_search_in_rounds.search`
+must hold for every choice from the pools; they are tested on real states only.  The scan knows the
+usual ways to spell what it looks for.
 """
 
 from collections import defaultdict

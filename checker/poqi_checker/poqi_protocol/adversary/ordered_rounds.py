@@ -10,7 +10,7 @@ timers that may expire.  Then the adversary has three kinds of moves:
 A message that is too early for a node waits there, also a lie.  The node handles it as soon as it
 can, oldest first.  Every such run is also a run of the network ``rounds``.
 
-Random runs (:mod:`.ordered_runs`) and the search (:mod:`..monolithic.ordered_search`) choose the
+Random runs (:mod:`.ordered_runs`) and the search (:mod:`..ordered_search`) choose the
 moves.  States and events are their numbers in the rules.  A *place* is an index into the honest
 nodes.
 """

@@ -7,7 +7,7 @@ every order of messages in the asynchronous network.  A lock-step network allows
 primary has been rejected (a *conflict*).  The label that is decided after a conflict depends on
 rewards and on the next sample.  So the analysis assumes that it can be any proposed label, and
 all damage is an upper bound.  In a sequence of samples, the result is true if messages name their
-sample, or while the nodes stay in step (``docs/design/engine-composed.md``, "Certificates").
+sample, or while the nodes stay in step (``docs/design/search-by-views.md``, "Certificates").
 
 *Repaired protocol* (profile ``hardened``): all honest nodes compute the label from the same
 evidence.  Their agreement on the evidence is proved for N >= 3f+1 (``docs/design/hardened.md``).
@@ -23,20 +23,20 @@ from dataclasses import dataclass, replace
 from functools import lru_cache, partial
 from itertools import combinations, product
 
-from poqi_checker.composable import obstacle_in_options
 from poqi_checker.instance import Instance, Pattern, QuestionError, faulty_in
 from poqi_checker.poqi_protocol.analyses.outcomes import counts_answers, possible_outcomes
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
-from poqi_checker.poqi_protocol.compositional.any_order import keeps_in_step
-from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rules
-from poqi_checker.poqi_protocol.compositional.liveness import BlockedNodes
-from poqi_checker.poqi_protocol.compositional.search import OneSampleSearch
-from poqi_checker.poqi_protocol.compositional.view import ExploredViews
 from poqi_checker.poqi_protocol.conformance.check import forbidden_step_if_edited
 from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
 from poqi_checker.poqi_protocol.conformance.shipped import is_edited
 from poqi_checker.poqi_protocol.results.cache import notice_edits
+from poqi_checker.poqi_protocol.search_by_views.any_order import keeps_in_step
+from poqi_checker.poqi_protocol.search_by_views.conditions import obstacle_in_rules
+from poqi_checker.poqi_protocol.search_by_views.liveness import BlockedNodes
+from poqi_checker.poqi_protocol.search_by_views.search import OneSampleSearch
+from poqi_checker.poqi_protocol.search_by_views.view import ExploredViews
 from poqi_checker.question import Question
+from poqi_checker.separate_views import obstacle_in_options
 from poqi_common.words import counted, inflected
 from poqi_core.config import Config
 from poqi_core.messages.prediction import ABSTAINS, Label

@@ -1,8 +1,8 @@
 """Settle properties of the published protocol for all instances at once, without listing them.
 
-Integrity needs only one node (:mod:`..compositional.alone`).  With one sample, the other properties
-about decisions may need only single views (:mod:`..compositional.any_order`).  So may total order
-and agreement with several samples, if no message can count towards another sample.
+Integrity needs only one node (:mod:`..search_by_views.alone`).  With one sample, the other
+properties about decisions may need only single views (:mod:`..search_by_views.any_order`).  So may
+total order and agreement with several samples, if no message can count towards another sample.
 
 These arguments allow more than can happen.  So they can show only that a property holds, and a real
 run must show that it is not vacuous.  Without such a run a search decides that, unless a limit ends
@@ -14,19 +14,9 @@ from collections.abc import Sequence
 from dataclasses import replace
 from random import Random
 
-from poqi_checker.composable import obstacle_in_property, obstacle_in_readings, obstacle_to_sequence
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.inputs import draw_instance
 from poqi_checker.poqi_protocol.adversary.simulation import run_of, run_without_faults
-from poqi_checker.poqi_protocol.compositional.alone import decides_in_order, finishes_samples_once
-from poqi_checker.poqi_protocol.compositional.any_order import (
-    avoids_conflict,
-    decides_one_label,
-    holding_in_any_order,
-    keeps_in_step,
-)
-from poqi_checker.poqi_protocol.compositional.conditions import obstacle_in_rules
-from poqi_checker.poqi_protocol.compositional.engine import engine_for
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.results.declared_parts import guarded
 from poqi_checker.poqi_protocol.results.vacuity import by_bounds, holds
@@ -36,8 +26,22 @@ from poqi_checker.poqi_protocol.results.verdicts import (
     SearchSize,
     Status,
 )
+from poqi_checker.poqi_protocol.search_by_views.alone import decides_in_order, finishes_samples_once
+from poqi_checker.poqi_protocol.search_by_views.any_order import (
+    avoids_conflict,
+    decides_one_label,
+    holding_in_any_order,
+    keeps_in_step,
+)
+from poqi_checker.poqi_protocol.search_by_views.conditions import obstacle_in_rules
+from poqi_checker.poqi_protocol.search_by_views.engine import engine_for
 from poqi_checker.question import MOST_INSTANCES, Question
 from poqi_checker.reasons import CausedByRules
+from poqi_checker.separate_views import (
+    obstacle_in_property,
+    obstacle_in_readings,
+    obstacle_to_sequence,
+)
 from poqi_checker.verdict import Verdict
 from poqi_core.history import FACETS_OF_VIEWS
 from poqi_core.properties import Predicted, Property, Records, Violation, property_named

@@ -187,7 +187,7 @@ class _Sweep:
     ) -> list[dict[str, Finding]]:
         """Return the findings of each case; a violation is kept even if a limit ends the search."""
         # Lazy import: most questions need no search of all nodes.
-        from poqi_checker.poqi_protocol.monolithic.ordered_search import OrderedSearch
+        from poqi_checker.poqi_protocol.ordered_search import OrderedSearch
 
         varied = {self._reads.vary_in(case): case for case in cases}
         search = OrderedSearch([*varied], asked)

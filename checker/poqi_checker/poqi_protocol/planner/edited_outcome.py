@@ -1,8 +1,9 @@
 """Settle properties of a repaired protocol whose outcome is edited.
 
-Walks (:mod:`..evidence.walks`) come before any proof, as they find most violations at once.  If the
-steps are then proved, all nodes have the same history, whichever label wins.  What depends on that
-label is settled by running the outcome on all evidence within the question's bounds.
+Walks (:mod:`..search_of_evidence.walks`) come before any proof, as they find most violations at
+once.  If the steps are then proved, all nodes have the same history, whichever label wins.  What
+depends on that label is settled by running the outcome on all evidence within the question's
+bounds.
 """
 
 from collections.abc import Sequence
@@ -12,8 +13,6 @@ from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.planned_evidence import can_plan_evidence, play_evidence
 from poqi_checker.poqi_protocol.conformance.check import partial_outcome, read_rewards
 from poqi_checker.poqi_protocol.conformance.shipped import has_edited_outcome
-from poqi_checker.poqi_protocol.evidence.engine import judge_all_evidence, obstacle_to_outcomes
-from poqi_checker.poqi_protocol.evidence.walks import Walk, draw_walks
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.searches import MOST_WITH_ABSTENTIONS, sweep
 from poqi_checker.poqi_protocol.results.counterexamples import confirm
@@ -25,6 +24,11 @@ from poqi_checker.poqi_protocol.results.verdicts import (
     Status,
     violated,
 )
+from poqi_checker.poqi_protocol.search_of_evidence.engine import (
+    judge_all_evidence,
+    obstacle_to_outcomes,
+)
+from poqi_checker.poqi_protocol.search_of_evidence.walks import Walk, draw_walks
 from poqi_checker.question import MOST_INSTANCES, Question
 from poqi_checker.verdict import Verdict
 from poqi_core.properties import EVERY_PROPERTY, Property

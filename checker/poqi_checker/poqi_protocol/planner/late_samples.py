@@ -13,12 +13,12 @@ from typing import NamedTuple
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.instance import Pattern
 from poqi_checker.poqi_protocol.conformance.shipped import has_edited_outcome, mentions_rewards
-from poqi_checker.poqi_protocol.evidence.walks import SAMPLES, draw_walks
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.planner.edited_outcome import find_violation, is_walked
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
+from poqi_checker.poqi_protocol.search_of_evidence.walks import SAMPLES, draw_walks
 from poqi_checker.progress import Progress
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict

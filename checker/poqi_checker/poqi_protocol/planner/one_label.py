@@ -7,10 +7,10 @@ What remains is that every outcome ends its sample, which counting the votes sho
 
 from dataclasses import replace
 
-from poqi_checker.poqi_protocol.evidence.counts import holding_by_counts
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.searches import sweep
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
+from poqi_checker.poqi_protocol.search_of_evidence.counts import holding_by_counts
 from poqi_checker.question import Question
 from poqi_checker.reasons import CausedByRules
 from poqi_core.properties import Property, is_termination

@@ -18,13 +18,6 @@ from poqi_checker.poqi_protocol.conformance.check import (
     step_against_agreement,
 )
 from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
-from poqi_checker.poqi_protocol.evidence.broadcast_search import (
-    broadcast_holds,
-    searches_broadcast,
-    searching_ahead,
-)
-from poqi_checker.poqi_protocol.evidence.counts import holding_by_counts
-from poqi_checker.poqi_protocol.evidence.engine import obstacle_to_outcomes
 from poqi_checker.poqi_protocol.planner.directed import (
     RandomRuns,
 )
@@ -38,6 +31,13 @@ from poqi_checker.poqi_protocol.planner.searches import (
     sweep,
 )
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, ForbiddenStep, PropertyResult
+from poqi_checker.poqi_protocol.search_of_evidence.broadcast_search import (
+    broadcast_holds,
+    searches_broadcast,
+    searching_ahead,
+)
+from poqi_checker.poqi_protocol.search_of_evidence.counts import holding_by_counts
+from poqi_checker.poqi_protocol.search_of_evidence.engine import obstacle_to_outcomes
 from poqi_checker.provable import count_nodes_needed, obstacle_to_agreement
 from poqi_checker.question import MOST_INSTANCES, Question
 from poqi_checker.reasons import CausedByRules

@@ -18,7 +18,6 @@ from poqi_checker.poqi_protocol.conformance.check import (
     proved_config,
     step_against_agreement,
 )
-from poqi_checker.poqi_protocol.evidence.counts import holding_by_counts
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.planner.edited_outcome import find_ending_in_bounds
 from poqi_checker.poqi_protocol.planner.effort import Effort
@@ -33,6 +32,7 @@ from poqi_checker.poqi_protocol.results.verdicts import (
     unanswered,
     violated,
 )
+from poqi_checker.poqi_protocol.search_of_evidence.counts import holding_by_counts
 from poqi_checker.progress import Progress
 from poqi_checker.provable import obstacle_to_termination
 from poqi_checker.question import Question

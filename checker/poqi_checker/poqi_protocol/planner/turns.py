@@ -11,10 +11,13 @@ from collections.abc import Callable, Hashable
 from dataclasses import replace
 
 from poqi_checker.budget import ExhaustedError, Resource
-from poqi_checker.poqi_protocol.monolithic.state_sets_engine import can_search_by_sets
+from poqi_checker.poqi_protocol.plain_search_in_rounds.engine import can_search_by_sets
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
-from poqi_checker.poqi_protocol.planner.searches import obstacle_to_composed, with_true_symmetry
+from poqi_checker.poqi_protocol.planner.searches import (
+    obstacle_to_search_by_views,
+    with_true_symmetry,
+)
 from poqi_checker.poqi_protocol.results.cache import has_passed, note_passes
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, QuestionResult, SearchSize
 from poqi_checker.question import MOST_INSTANCES, Question
@@ -50,7 +53,7 @@ def take_turns(
         if question.instances_count > MOST_INSTANCES:
             return
         gives_way = any(
-            obstacle_to_composed(question.about([one]), one) is None for one in searched
+            obstacle_to_search_by_views(question.about([one]), one) is None for one in searched
         )
     key = _build_key(question, runs) if gives_way else None
     if key is not None and has_passed(key):

@@ -26,9 +26,9 @@ from poqi_checker.poqi_protocol.adversary.player import (
     watching_steps,
 )
 from poqi_checker.poqi_protocol.adversary.simulation import run_of
-from poqi_checker.poqi_protocol.monolithic.state_sets_engine import StateSetEngine
-from poqi_checker.poqi_protocol.plain_search.node_events import SharedRules
-from poqi_checker.poqi_protocol.plain_search.state_sets import StateSetSearch
+from poqi_checker.poqi_protocol.all_nodes.node_events import SharedRules
+from poqi_checker.poqi_protocol.plain_search_in_rounds.engine import PlainSearchEngine
+from poqi_checker.poqi_protocol.plain_search_in_rounds.search import PlainSearchInRounds
 from poqi_checker.poqi_protocol.planner.cross_check import (
     blaming_rules,
     in_rounds,
@@ -138,7 +138,7 @@ class _TracedRuns:
                 return
 
     def _search(self, question: Question, budget: Budget) -> None:
-        engine = StateSetEngine(lambda run: _WatchedRules(run, self._note))
+        engine = PlainSearchEngine(lambda run: _WatchedRules(run, self._note))
         self.searched = SearchedCases(question.samples, 0, question.instances_count)
         for case in list_cases(question):
             search = engine.build_search(case, Facet(0))
@@ -188,7 +188,7 @@ class _WatchedRules(SharedRules):
         return super().step(before, event)
 
 
-def _list_expired_timers(search: StateSetSearch) -> Iterator[tuple[NodeState, Event]]:
+def _list_expired_timers(search: PlainSearchInRounds) -> Iterator[tuple[NodeState, Event]]:
     rules = search.nodes.events.rules
     for here, _ in search.nodes.locals.values:
         for event in map(rules.events.values.__getitem__, here.due | here.uncertain):

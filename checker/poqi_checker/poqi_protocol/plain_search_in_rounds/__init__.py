@@ -1,0 +1,17 @@
+"""The plain search in rounds: every run of a case, with every lie in every state.
+
+Unlike the plain search of :mod:`poqi_checker.engine.plain_search`, it keeps a set of states for
+each node, and never lists their combinations.  The first six files below import only each other,
+the core, a case's bounds, the budget and ``poqi_traces.effects``.  Read them in this order, after
+the rules of a round in ``poqi_core/runs/lock_step_rounds.py``:
+
+1. :mod:`..all_nodes.records`: what properties see of a step.
+2. :mod:`..all_nodes.node_events`: what can happen to one node within a round.
+3. :mod:`.search`: the search, and why it reaches every combination of records.
+4. :mod:`.quiet_lies`: why a lie that a node only notes can wait.
+5. :mod:`..all_nodes.equal_messages`: whether a second copy of a message would have mattered.
+6. :mod:`.violating_run`: how a violating run is rebuilt.  No ``holds`` depends on it.
+
+:mod:`.engine` passes in the lies, and for the shipped rules a premise.  It judges the properties on
+the records.
+"""
