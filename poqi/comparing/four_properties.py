@@ -20,6 +20,7 @@ from poqi.checking.scope import Scope
 from poqi.checking.scope_table import scope_table
 from poqi.checking.scope_text import (
     SAME_ROUND,
+    describe_arguments,
     describe_faults,
     describe_premises,
     describe_proved_code,
@@ -205,7 +206,8 @@ class PaperComparison:
         rows = []
         for heading, scope in self._columns.items():
             rows.append((heading, describe_search(scope, "every run, up to each violation")))
-            rows += [("proved", describe_proved_code(scope)), ("tested", describe_tests(scope))]
+            rows += [("proved", describe_proved_code(scope)), ("argued", describe_arguments(scope))]
+            rows.append(("tested", describe_tests(scope)))
         rows.append(("assumed", SAME_ROUND))
         return scope_table([*rows, ("trusted", describe_reductions([*self._columns.values()]))])
 
