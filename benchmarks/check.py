@@ -5,14 +5,14 @@
     python benchmarks/check.py --sizes
     python benchmarks/check.py --validate --repeats 3
     python benchmarks/check.py --lost-message
-    python benchmarks/check.py --state-sets
+    python benchmarks/check.py --plain-search
     python benchmarks/check.py --whole-question
     python benchmarks/check.py --without-liars
     python benchmarks/check.py --ordered
     python benchmarks/check.py --late-crash
     python benchmarks/check.py --nearby --beside OLD/.venv/bin/python
 
-The first table includes Python's start-up time.  The second compares the ``full`` and ``reduced``
+The first table includes Python's start-up time.  The second compares the ``plain`` and ``reduced``
 engines, excluding start-up.  With ``--beside``, one table has the CPU time of each command in both
 installations, and whether it loads numba.  ``--only WORDS`` selects the commands with these words.
 
@@ -23,7 +23,7 @@ questions that are an option or two away from it, and counts those that end with
 ``--sizes`` divides the CPU time of the table of sizes by that of the reference check.
 ``--validate`` does so for TLC's validation of that check's counterexample, and fails above 2.
 ``--lost-message`` does so for the table of ``synchronous`` with one lost message.
-``--state-sets`` does so for ``--engine full`` in rounds, and fails if a question exceeds its bound.
+``--plain-search`` does so for the plain search in rounds, and fails if a question takes too long.
 ``--whole-question`` does the same for all 128 cases of two samples, in about half an hour;
 ``--without-liars`` for the default methods in rounds; and ``--ordered`` for ``--network ordered``.
 ``--late-crash`` does so for ``poqi simulate`` until it finds that a late crash breaks agreement.
@@ -129,14 +129,14 @@ class TimedQuestion(NamedTuple):
 
 NAMED_SAMPLES = "--reading name_sample=yes --property total-order"
 
-STATE_SETS = (
+PLAIN_SEARCH = (
     TimedQuestion("-n 4 --samples 1 --views 1 --property agreement", "holds", 2),
     TimedQuestion("-n 4 --predictions AAB?,BBB? --property agreement", "violated", 2),
     TimedQuestion("-n 3 --samples 2 --property total-order", "holds", 6),
     TimedQuestion("-n 4 --predictions AAB? --property agreement", "holds", 6),
     TimedQuestion(f"-n 4 --predictions AAB?,BBB? {NAMED_SAMPLES}", "holds", 4),
 )
-"""Questions for ``--engine full`` in rounds."""
+"""Questions for ``--engine plain`` in rounds."""
 
 WHOLE_QUESTION = TimedQuestion(f"-n 4 --samples 2 {NAMED_SAMPLES}", "holds", 450, mebibytes=2860)
 """All 128 cases of four nodes, one liar and two samples, within 3 GB."""
@@ -165,7 +165,7 @@ LATE_CRASH_BOUND = 15
 """The most CPU time until the violation, in multiples of the reference check (median of five)."""
 
 COMPARED = (("AAA?", 1),)
-"""Test cases for the ``full`` and ``reduced`` engines: ``(pattern, number of views)``."""
+"""Test cases for the ``plain`` and ``reduced`` engines: ``(pattern, number of views)``."""
 
 NUMBA_SPY = "import pathlib\npathlib.Path(__file__).with_name('loaded').touch()\nraise ImportError"
 """A stand-in for numba, which leaves a file if any process of a command imports it."""
@@ -362,14 +362,14 @@ def time_validation(repeats: int) -> None:
 
 
 def compare_engines() -> None:
-    """Print how fast the engines ``full`` and ``reduced`` explore the same questions."""
+    """Print how fast the engines ``plain`` and ``reduced`` explore the same questions."""
     print(
         f"\n{'instance':<14}{'engine':<9}{'states':>10}{'transitions':>13}{'seconds':>9}{'k/s':>7}"
     )
     for pattern, views in COMPARED:
         question = Question(4, 1, predictions=parse_patterns(pattern), views=views)
         (instance,) = question.instances()
-        for name, network in (("full", Interleavings), ("reduced", MacroSteps)):
+        for name, network in (("plain", Interleavings), ("reduced", MacroSteps)):
             observer = RecordObserver(instance, PROPERTIES)
             started = perf_counter()
             tables = Tables(PoqiSystem(instance))
@@ -393,16 +393,16 @@ def main() -> None:
     parser.add_argument("--sizes", action="store_true", help="time the table of sizes")
     parser.add_argument("--lost-message", action="store_true", help="time a table with one loss")
     parser.add_argument("--validate", action="store_true", help="time TLC on a counterexample")
-    parser.add_argument("--state-sets", action="store_true", help="time the engine full in rounds")
+    parser.add_argument("--plain-search", action="store_true", help="time --engine plain in rounds")
     parser.add_argument("--whole-question", action="store_true", help="the same, for 128 cases")
     parser.add_argument("--without-liars", action="store_true", help="time the default in rounds")
     parser.add_argument("--ordered", action="store_true", help="time the network ordered")
     parser.add_argument("--late-crash", action="store_true", help="time simulate on a late flaw")
     options = parser.parse_args()
     os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
-    if options.state_sets or options.whole_question:
-        timed = STATE_SETS if options.state_sets else [WHOLE_QUESTION]
-        time_questions("--network rounds --engine full", timed, options.only)
+    if options.plain_search or options.whole_question:
+        timed = PLAIN_SEARCH if options.plain_search else [WHOLE_QUESTION]
+        time_questions("--network rounds --engine plain", timed, options.only)
         return
     if options.without_liars:
         time_questions("--network rounds", WITHOUT_LIARS, options.only)

@@ -16,7 +16,7 @@ from tempfile import TemporaryDirectory
 from check import time_command
 
 QUESTION = (
-    "check -n 4 -f 1 --samples 2 --network rounds --fault crash --property integrity --engine full"
+    "check -n 4 -f 1 --samples 2 --network rounds --fault crash --property integrity --engine plain"
 )
 
 MOST_RATIO = 1.05

@@ -44,7 +44,7 @@ from poqi_checker.question import Question
 
 ONE_VIEW = (
     "check -n 4 -f 1 --samples 2 --views 1 --network rounds --reading name_sample=yes "
-    "--property total-order --engine full --json"
+    "--property total-order --engine plain --json"
 )
 """The 128 cases of four nodes, one liar and two samples, cut to one view."""
 
@@ -204,7 +204,7 @@ def main() -> None:
             patched = os.environ | {"PYTHONPATH": path, _HAS_REPAIR: "1"}
             sys.exit(subprocess.call([sys.executable, *sys.argv], env=patched))
     else:
-        estimate(QUESTIONS[options.what].build_question("full"), options.sample, options.cases)
+        estimate(QUESTIONS[options.what].build_question("plain"), options.sample, options.cases)
 
 
 if __name__ == "__main__":

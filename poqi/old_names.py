@@ -2,6 +2,7 @@
 
 Most still work as aliases.  The others raise an error that says what to use instead.  Old names of
 modules are in :mod:`poqi_common.old_modules`, as a pickle can ask for them before this is imported.
+Those of engines are in :mod:`poqi_common.old_engines`, as the checker keeps them in its results.
 """
 
 from collections import UserDict

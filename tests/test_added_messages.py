@@ -17,7 +17,7 @@ TYPES, PUBLISHED = "messages/message_types.py", "protocols/published.py"
 HARDENED = "protocols/hardened.py"
 SAMPLE = "metadata=OPTIONAL)\n"
 NUDGE = "@dataclass(frozen=True, slots=True)\nclass Nudge:\n"
-SMALL = "-n 3 -f 1 --network rounds --predictions ?AB --views 1 --property agreement --engine full"
+SMALL = "-n 3 -f 1 --network rounds --predictions ?AB --views 1 --property agreement --engine plain"
 
 COUNT_LIES = """
 import json, sys

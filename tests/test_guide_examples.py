@@ -173,7 +173,7 @@ def test_files_of_ones_own_give_the_figures_of_the_bundled_models(clone, capsys)
 @pytest.mark.slow
 def test_changing_a_rule(clone) -> None:
     smaller = (
-        Smaller("--engine full", "--engine full --predictions 'A?AB,B?BB'", VERDICTS),
+        Smaller("--engine plain", "--engine plain --predictions 'A?AB,B?BB'", VERDICTS),
         Smaller("--labels 3", "--predictions '?ABC,?AAA'", r"^agreement +violated|^Each node .*"),
     )
     assert follow(RULES, smaller) == [1, 1, 0, 0, 1, 0]

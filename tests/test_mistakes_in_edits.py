@@ -20,7 +20,7 @@ from tests.checker.helpers.check_command import report
 from tests.checker.helpers.edited_functions import edit
 from tests.test_edited_rules import CORE, copy_with
 
-SMALL = "-n 3 -f 1 --views 1 --network rounds --engine full --property agreement"
+SMALL = "-n 3 -f 1 --views 1 --network rounds --engine plain --property agreement"
 LINE = "    label = label_of(final)\n"
 
 

@@ -42,7 +42,7 @@ def test_the_repair_holds_beside_a_liar_with_one_label(repaired: Path) -> None:
     assert "any possible value of heard and rewards" in found["limits"]["bounds"]
     *wider, plain = (one["command"] for one in found["follow_ups"])
     assert all("--abstract heard,rewards" in command for command in wider)
-    assert ("--abstract" in plain, plain.endswith("--engine full")) == (False, True)
+    assert ("--abstract" in plain, plain.endswith("--engine plain")) == (False, True)
 
 
 @pytest.mark.slow
@@ -76,7 +76,7 @@ def test_blame_convicts_none_of_the_repairs_nodes(repaired: Path) -> None:
 @pytest.mark.slow
 def test_a_limit_on_the_exact_search_names_the_abstraction(repaired: Path) -> None:
     question = (
-        "--network rounds --engine full --predictions AA?B --property agreement --max-states 3"
+        "--network rounds --engine plain --predictions AA?B --property agreement --max-states 3"
     )
     exact = answered(repaired, f"{REPAIR} {question}")
     assert exact["verdict"] == "undetermined"

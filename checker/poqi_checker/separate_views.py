@@ -1,4 +1,4 @@
-"""Which networks, readings and properties the ``composed`` engine supports.
+"""Which networks, readings and properties the search by views supports.
 
 The engine explores each view of the published protocol separately, and then *composes* the views
 into whole runs.
@@ -72,7 +72,7 @@ def obstacle_to_sequence(question: Setting) -> str | None:
 
 
 def obstacle_in_options(question: Setting) -> str | None:
-    """Name the option that rules out the ``composed`` engine; None if none does.
+    """Name the option that rules out the search by views; None if none does.
 
     This does not test whether the protocol's code was edited.
     """
@@ -105,7 +105,7 @@ _READINGS = {
     "stop_after_decision": ("yes", "a node stays in the view in which it has decided"),
     "other_view": ("ignore", "the proposal of one view causes votes in other views"),
 }
-"""The readings that the ``composed`` engine requires.
+"""The readings that the search by views requires.
 
 Reading name -> (required value, text for the error message if the reading has another value).
 """
@@ -114,7 +114,7 @@ Reading name -> (required value, text for the error message if the reading has a
 _READINGS_OF_SEVERAL = {
     "reward_when": ("decided", "rewards change before a node leaves a view"),
 }
-"""Further readings that the ``composed`` engine requires if a question has several samples.
+"""Further readings that the search by views requires if a question has several samples.
 
 The entries have the same form as in ``_READINGS``.
 """

@@ -411,7 +411,7 @@ class Protocol(Runnable, Generic[Kind]):
         """Search all runs, for each choice of faulty processes, and return the verdicts.
 
         Args:
-            engine: one of :data:`.ENGINES`, or ``auto`` for the fastest.
+            engine: ``plain``, ``reduced``, ``fast``, or ``auto`` for the fastest.
             budget: the limits of the search.
             save: a folder for checkpoints of the search; an existing checkpoint is resumed.
 

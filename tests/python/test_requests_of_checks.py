@@ -99,7 +99,7 @@ ARGUMENTS = {
         "first": choices((np.True_, "--first"), (False, "")),
         "max_states": numbers("--max-states"),
         "max_memory": numbers("--max-memory"),
-        "engine": choices(("full", "--engine full"), ("auto", "")),
+        "engine": choices(("full", "--engine plain"), ("auto", "")),
     },
     "simulate": QUESTION
     | {
@@ -188,7 +188,7 @@ MEMBERS = {"profile": "hardened", "members": "0,1,2,new"}
         ("check", {"members": "0,1"}, "members needs profile='hardened'"),
         ("check", MEMBERS | {"members": "0,x"}, r"'x' is not .* members=\[0, 1, 2, 'new'\] "),
         ("check", MEMBERS | {"network": "rounds"}, "network cannot be used together with members"),
-        ("check", MEMBERS | {"engine": "composed"}, "the engine composed can check only PoQI's"),
+        ("check", MEMBERS | {"engine": "composed"}, "the engine views can check only PoQI's"),
         ("simulate", {"runs": 0}, "runs: must be at least 1"),
         ("simulate", {"first_run": -1}, "first_run: must be at least 0"),
         ("simulate", {"workers": 0}, "workers: must be at least 1"),

@@ -11,11 +11,12 @@ from typing import Generic, TypeVar
 
 from poqi_checker.budget import Budget, Resource
 from poqi_common.errors import install_hint
+from poqi_common.old_engines import PLAIN, name_engine, stored_engine
 
-ENGINES = ("full", "reduced", "fast")
-"""The engines that a user can select.
+ENGINES = (PLAIN, "reduced", "fast")
+"""The engines that a user can select, as they are stored.
 
-- ``full`` explores every interleaving, in plain Python.
+- ``plain`` explores every interleaving, in Python.
 - ``reduced`` skips equivalent interleavings (partial-order reduction).
 - ``fast`` explores every interleaving, in compiled code.
 
@@ -47,19 +48,20 @@ class Race(Generic[Found]):
     ) -> None:
         """Prepare the search.
 
-        ``explore(engine, budget)`` begins a search, or continues that of ``full`` or ``fast``.
+        ``explore(engine, budget)`` begins a search, or continues that of ``plain`` or ``fast``.
         ``reduces`` says whether the ``reduced`` engine can check the properties in question.
 
         Raises:
             EngineError: there is no such engine, or ``fast`` needs numba, which is not installed.
         """
+        engine = stored_engine(engine)
         if engine not in ("auto", *ENGINES):
-            names = ", ".join(("auto", *ENGINES))
+            names = ", ".join(("auto", *map(name_engine, ENGINES)))
             raise EngineError(f"there is no engine {engine!r}; choose one of {names}")
         has_numba = find_spec("numba") is not None
         if engine == "fast" and not has_numba:
             raise EngineError(f"the engine fast needs numba; {install_hint('fast')}")
-        self._engine = engine if engine != "auto" else "fast" if has_numba else "full"
+        self._engine = engine if engine != "auto" else "fast" if has_numba else PLAIN
         self._explore, self._tries_reduced = explore, engine == "auto" and reduces
         self._work = self._work_of_tries = self._depth = self._depth_of_try = 0
         self._own = 0

@@ -420,8 +420,8 @@ class ProtocolRuns(Generic[Kind]):
         model = Model(system, observer)
         liveness = self.liveness(observer)
         facts, has_common_part = self._method_facts, self._settings.has_common_part
-        # Dropping messages changes how runs end and when timers that wait can fire, and ``full`` is
-        # the search without reductions.
+        # Dropping messages changes how runs end and when timers that wait can fire, and the plain
+        # search has no reductions.
         if liveness or self._settings.network.is_synchronous or engine not in ("auto", "fast"):
             if facts.drops and self._checkpoint is not None:
                 self._checkpoint.start_again("drops messages, which this engine does not")
@@ -483,7 +483,7 @@ class ProtocolRuns(Generic[Kind]):
         if engine == "reduced" and (self._settings.has_common_part or self._checkpoint is not None):
             raise EngineError(
                 "the engine reduced cannot save a search, and only supports the default network, "
-                "without history, refines and synchronous; use the engine fast or full"
+                "without history, refines and synchronous; use the engine fast or plain"
             )
         guarded, guarded_observer = GuardedSystem(system), GuardedObserver(observer)
         rules, model = self._common_rules(system, observer), Model(system, observer)

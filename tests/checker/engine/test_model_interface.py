@@ -269,7 +269,7 @@ def test_two_properties_of_one_name_and_an_unknown_engine_are_refused() -> None:
     twice = EverShown[object]({"it works": anything}, {"it works": anything})
     with pytest.raises(ModelError, match="two properties have the name 'it works'"):
         Model(Told(shows_of_commit), twice).check()
-    with pytest.raises(EngineError, match="choose one of auto, full, reduced, fast"):
+    with pytest.raises(EngineError, match="choose one of auto, plain, reduced, fast"):
         Model(Told(shows_of_commit), NEVER).check("composed")
 
 

@@ -190,7 +190,7 @@ def test_a_run_outside_the_bounds_gets_a_note_with_its_command(monkeypatch) -> N
     assert answer
     assert "does not replay within the bounds and network of this check" in notes
     screen = build_report(Scope("paper", question, answer)).as_text(is_verbose=False)
-    (command,) = (line for line in screen.splitlines() if line.endswith("--engine full --first"))
+    (command,) = (line for line in screen.splitlines() if line.endswith("--engine plain --first"))
     (result,) = report(command.removeprefix("  poqi check"))["results"]
     assert result["verdict"] == "violated"
 

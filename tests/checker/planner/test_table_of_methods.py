@@ -33,8 +33,8 @@ BY_VIEWS = (
         (
             asked("agreement", samples=2, network="rounds"),
             "random runs, the known attack, single views, the search by views, "
-            "further random runs, runs with copies, the search by views, the plain search, "
-            "a search of all nodes",
+            "further random runs, runs with copies, the search by views, "
+            "the plain search in rounds, a search of all nodes",
         ),
         (
             asked("agreement", HARDENED),
@@ -117,7 +117,7 @@ def test_the_last_number_of_cases_that_is_searched(spare, is_refused, monkeypatc
 def test_an_edit_that_rules_out_the_named_engine_is_refused(rules, passes) -> None:
     rules.obstacle = "views leak"
     question = asked(engine="composed")
-    assert not methods.COMPOSED.applies(question, question.properties[0])
+    assert not methods.BY_VIEWS.applies(question, question.properties[0])
     with pytest.raises(QuestionError, match="views leak, so the search by views cannot be used"):
         methods.ask_in_order(begun(question))
 
@@ -125,7 +125,7 @@ def test_an_edit_that_rules_out_the_named_engine_is_refused(rules, passes) -> No
 @pytest.mark.parametrize(
     ("names", "options", "reason"),
     [
-        ("agreement", {"engine": "full"}, "names the engine full"),
+        ("agreement", {"engine": "full"}, "names the engine plain"),
         ("agreement", {"network": "rounds"}, "only in the asynchronous network"),
         ("agreement", {"adversary_evidence": 1}, "lies are not limited"),
         ("agreement", {"fault": SILENCE}, "lies are not limited"),

@@ -98,7 +98,7 @@ def test_a_budget_of_time_that_runs_out_leaves_a_property_undetermined(workers: 
 
 
 def test_a_budget_of_memory_that_runs_out_leaves_a_property_undetermined() -> None:
-    fields = report("-n 4 -f 1 --property agreement --engine composed --max-memory 1")
+    fields = report("-n 4 -f 1 --property agreement --engine views --max-memory 1")
     assert (fields["verdict"], fields["exhausted"]) == ("undetermined", "memory")
 
 

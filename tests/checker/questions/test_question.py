@@ -175,8 +175,8 @@ def test_an_invalid_character_is_reported_with_its_place(text: str, place: int) 
         ("--fault silence --adversary-evidence 2", "leave them out with --fault silence"),
         ("--fault silence --property blame-soundness", "blame-soundness needs Byzantine nodes"),
         ("--profile hardened --network partially-synchronous --fault crash", "imitate every crash"),
-        ("--engine composed --fault silence", "the search by views cannot be used"),
-        ("--engine composed --property blame-soundness", "cannot check blame-soundness"),
+        ("--engine views --fault silence", "the search by views cannot be used"),
+        ("--engine views --property blame-soundness", "cannot check blame-soundness"),
     ],
 )
 def test_contradicting_options_are_refused_with_a_remedy(options: str, message: str) -> None:

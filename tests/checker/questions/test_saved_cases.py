@@ -301,7 +301,7 @@ def restart(question: Question, path: Path) -> str:
 @pytest.mark.parametrize(
     ("change", "words"),
     [
-        ({"engine": "reduced"}, "(engine is full there, and reduced here)"),
+        ({"engine": "reduced"}, "(engine is plain there, and reduced here)"),
         ({"abstract": ("rewards",)}, "(abstract is empty there, and rewards here)"),
         ({"predictions": ((0, 1, None),)}, "predictions is not given there, and AB? here"),
         ({"views": None}, "(views is 1 there, and not given here)"),
@@ -506,7 +506,7 @@ def test_a_damaged_file_costs_only_its_own_cases(damage, tmp_path) -> None:
 def test_each_file_says_whose_folder_it_is(tmp_path) -> None:
     check(SMALL, tmp_path)
     next(iter(files_in(tmp_path))).write_text("")
-    assert "engine is full there" in refusal(replace(SMALL, engine="reduced"), tmp_path)
+    assert "engine is plain there" in refusal(replace(SMALL, engine="reduced"), tmp_path)
 
 
 @pytest.mark.parametrize(

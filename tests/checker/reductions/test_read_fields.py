@@ -324,7 +324,7 @@ def test_a_message_that_liars_do_not_know_leaves_no_holds(tmp_path: Path) -> Non
 def test_an_event_that_no_search_knows_leaves_no_holds(tmp_path: Path) -> None:
     tick = "", "Event: TypeAlias =", "class Tick: ...\n\n\nEvent: TypeAlias = Tick |"
     copy_with(tmp_path, "messages/events.py", tick)
-    question = "-n 3 -f 0 --network rounds --predictions AAA --views 1 --engine full"
+    question = "-n 3 -f 0 --network rounds --predictions AAA --views 1 --engine plain"
     (result,) = answered(tmp_path, f"{question} --property agreement")["results"]
     assert (result["verdict"], "event Tick" in result["reason"]) == ("undetermined", True)
 

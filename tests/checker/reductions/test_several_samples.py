@@ -119,8 +119,8 @@ def test_each_run_is_within_the_bounds(monkeypatch, options: dict) -> None:
 @pytest.mark.parametrize(
     ("options", "error"),
     [
-        ({"engine": "reduced"}, "needs engine='full', not reduced"),
-        ({"engine": "composed"}, "needs engine='full', not composed"),
+        ({"engine": "reduced"}, "needs engine='plain', not reduced"),
+        ({"engine": "composed"}, "needs engine='plain', not views"),
         ({"network": "asynchronous"}, "needs network='rounds'"),
         ({"network": "lossy", "losses": 1}, "needs network='rounds'"),
         ({"network": "ordered"}, "needs network='rounds'"),

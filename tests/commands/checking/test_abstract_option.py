@@ -14,7 +14,7 @@ from poqi_core.properties import property_named
         ({"abstract": "reward"}, "a state has no field 'reward'; choose from rewards, heard"),
         ({"abstract": "rewards,view"}, "the search reads the field 'view'"),
         ({"network": "asynchronous"}, "abstract needs network='rounds'"),
-        ({"engine": "reduced"}, "abstract needs engine='full', not reduced"),
+        ({"engine": "reduced"}, "abstract needs engine='plain', not reduced"),
         ({"profile": "hardened"}, "abstract applies only to the published protocol"),
         ({"abstract": "sample", "samples": 2}, "covers any number of samples; leave out samples"),
         ({"abstract": "sample", "properties": "unanimity"}, "cannot check unanimity; choose from"),

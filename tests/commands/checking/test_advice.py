@@ -72,7 +72,7 @@ def test_the_advice_about_termination(options, capsys) -> None:
 )
 def test_the_advice_for_every_network_and_fault(protocol, capsys) -> None:
     networks = "", "--network rounds", "--network lossy --losses 1"
-    others = "", "--fault crash", "--fault none", "--byzantine none", "--engine composed"
+    others = "", "--fault crash", "--fault none", "--byzantine none", "--engine views"
     questions = map(" ".join, product([protocol], networks, others))
     assert [text for question in questions for text in refused_advice(question, capsys)] == []
 

@@ -23,7 +23,7 @@ from tests.checker.helpers.check_command import report
 from tests.commands.helpers.ray_stand_in import standing_in
 
 ROUNDS = "-n 3 -f 1 --views 1 --samples 1 --network rounds"
-SMALL = f"{ROUNDS} --fault silence --engine full --property agreement"
+SMALL = f"{ROUNDS} --fault silence --engine plain --property agreement"
 """Six cases; the first is searched here, and for three workers the others are three chunks."""
 
 
@@ -46,10 +46,10 @@ def answer_of(options: str, workers: int = 1) -> dict:
         *(
             pytest.param(options, marks=pytest.mark.slow)
             for options in (
-                f"{ROUNDS} --engine full",
-                f"{ROUNDS} --engine full --abstract rewards --property agreement,termination",
+                f"{ROUNDS} --engine plain",
+                f"{ROUNDS} --engine plain --abstract rewards --property agreement,termination",
                 f"{ROUNDS} --engine reduced --fault crash",
-                "-n 3 -f 1 --views 1 --samples 1 --engine composed",
+                "-n 3 -f 1 --views 1 --samples 1 --engine views",
                 "-n 2 -f 1 --samples 1 --profile hardened --ballots 1 --engine reduced",
             )
         ),

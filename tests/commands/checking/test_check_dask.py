@@ -17,7 +17,7 @@ from tests.commands.helpers.dask_cluster import running, until
 
 pytestmark = pytest.mark.slow  # Starts other programs.
 
-ROUNDS = "-n 3 -f 1 --views 1 --network rounds --fault silence --engine full"
+ROUNDS = "-n 3 -f 1 --views 1 --network rounds --fault silence --engine plain"
 SMALL = f"{ROUNDS} --samples 2 --faulty-nodes 2 --property integrity"
 """The first case is searched by the command; the others are two chunks of several cases."""
 

@@ -45,7 +45,7 @@ def test_a_file_is_checked(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -
     on, red, _ = answer["results"]
     assert (on["steps"], red["steps"]) == (1, None)
     assert on["run"]["steps"][0]["event"] == "switches"
-    assert main(["check", str(file), "--property=red", "--engine=full", "--max-states=1"]) == 3
+    assert main(["check", str(file), "--property=red", "--engine=plain", "--max-states=1"]) == 3
 
 
 ENDLESS = """
@@ -240,7 +240,7 @@ def test_a_trace_is_shrunk_on_the_file_of_its_protocol(
         (
             PROTOCOL,
             ["--engine", "composed"],
-            "the engine composed can check only PoQI's own protocol",
+            "the engine views can check only PoQI's own protocol",
         ),
         (PROTOCOL + "other = Protocol([Light])", [], "has several protocols; name one of them: "),
         ("x = 1", [], "has no protocol; put one into a variable"),

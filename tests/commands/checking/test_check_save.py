@@ -13,7 +13,7 @@ from poqi.main import main
 from poqi_checker.poqi_protocol.planner import parallel
 from tests.checker.helpers.check_command import refusal, report
 
-SMALL = "-n 3 -f 1 --fault silence --views 1 --samples 1 --network rounds --engine full"
+SMALL = "-n 3 -f 1 --fault silence --views 1 --samples 1 --network rounds --engine plain"
 SAFETY = f"{SMALL} --property agreement"
 
 

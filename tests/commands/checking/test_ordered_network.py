@@ -46,7 +46,7 @@ def run(tmp_path, monkeypatch, capsys):
         "check -n 4 -f 1 --reading other_view=vote",
         "check -n 4 -f 1 --property agreement,blame-soundness",
         "check -n 4 -f 1 --property participation",
-        "check -n 4 -f 1 --engine full",
+        "check -n 4 -f 1 --engine plain",
         "check -n 3-4 -f 1",
         "simulate -n 4 -f 1 --fault crash",
         "compare -n 4 -f 1 --reading name_sample=yes",

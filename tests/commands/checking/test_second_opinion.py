@@ -43,7 +43,7 @@ def test_the_command_names_the_safety_that_holds(is_verbose) -> None:
     )
     command = (
         "poqi check -n 4 -f 1 --views 2 --network rounds --property agreement,unanimity "
-        "--engine full"
+        "--engine plain"
     )
     assert (command in commands_in(answer.advise(is_verbose))) == is_verbose
     in_json = [one["command"] for one in answer.list_fields(None)["follow_ups"]]
@@ -85,7 +85,7 @@ def test_the_printed_command_answers(capsys) -> None:
     assert (result["verdict"], result["engine"]) == ("holds", "full")
 
 
-@pytest.mark.parametrize("engine", ["auto", "full", "reduced", "composed"])
+@pytest.mark.parametrize("engine", ["auto", "plain", "reduced", "views"])
 def test_every_hint_keeps_the_engine(engine: str) -> None:
     question = asked(engine=engine)
     stopped = build_report(Scope("paper", question, found(question, Resource.STATES)))
@@ -100,7 +100,7 @@ def test_every_hint_keeps_the_engine(engine: str) -> None:
 def test_a_hint_says_so_if_the_engine_would_refuse_it() -> None:
     question = asked(engine="composed", network="rounds", samples=2)
     check = follow_ups.suggest_check("paper", question, "termination")
-    assert (check.change, "--engine" in check.command) == ("without the engine composed", False)
+    assert (check.change, "--engine" in check.command) == ("without the engine views", False)
 
 
 @pytest.mark.parametrize(("length", "second"), [(40, "violated  random run"), (41, "violated")])

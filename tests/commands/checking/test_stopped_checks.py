@@ -19,7 +19,7 @@ from poqi_checker.poqi_protocol.results import saved_cases
 from tests.checker.helpers.check_command import report
 from tests.commands.helpers.dask_cluster import until
 
-SMALL = "-n 3 -f 1 --fault silence --views 1 --samples 1 --network rounds --engine full"
+SMALL = "-n 3 -f 1 --fault silence --views 1 --samples 1 --network rounds --engine plain"
 SAFETY = f"{SMALL} --property agreement"
 
 HELD = """

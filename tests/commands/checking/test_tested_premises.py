@@ -68,12 +68,12 @@ def test_only_a_cross_check_of_this_very_question_lifts_the_mark(
 @pytest.mark.parametrize(
     ("options", "ending"),
     [
-        ({"network": "rounds"}, "--network rounds --property agreement --engine full"),
+        ({"network": "rounds"}, "--network rounds --property agreement --engine plain"),
         ({"engine": "composed"}, "-f 1 --property agreement --engine reduced"),
         ({"network": "lossy", "losses": 1}, "--losses 1 --property agreement --engine reduced"),
         (
             {"network": "rounds", "abstract": ("heard",)},
-            "rounds --property agreement --engine full",
+            "rounds --property agreement --engine plain",
         ),
         ({"network": "rounds", "abstract": ("sample",)}, None),
         ({"network": "ordered"}, None),

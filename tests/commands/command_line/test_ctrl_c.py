@@ -132,7 +132,7 @@ def test_a_later_press_ends_a_search_that_hangs(last, tmp_path):
 
 
 def test_workers_do_not_outlive_the_command() -> None:
-    with_workers = "check -n 7 -f 2 --labels 3 --engine composed --workers 2"
+    with_workers = "check -n 7 -f 2 --labels 3 --engine views --workers 2"
     process = subprocess.Popen(
         [sys.executable, "-m", "poqi", *with_workers.split()], start_new_session=True
     )

@@ -5,6 +5,7 @@ The unchanged rules come from :mod:`poqi.comparing.baseline`.
 
 import json
 import os
+import re
 import shlex
 import shutil
 import subprocess
@@ -101,6 +102,30 @@ def test_a_core_with_a_new_message_beside_the_last_commit(tmp_path: Path) -> Non
     found = compare(tmp_path, path=[tmp_path, tmp_path / "checker", tmp_path / "traces"])
     assert (found.returncode, found.stderr) == (0, "")
     assert "agreement  violated in 3 steps  violated in 3 steps" in found.stdout
+
+
+@pytest.mark.slow  # Starts other programs.
+@pytest.mark.parametrize("engine", ["--engine plain", "--engine=plain"])
+def test_a_commit_that_knows_only_the_former_names_of_engines(engine: str, tmp_path: Path) -> None:
+    for package in ("poqi_core", "poqi"):
+        without = shutil.ignore_patterns("__pycache__")
+        shutil.copytree(CORE.parent / package, tmp_path / package, ignore=without)
+    options = tmp_path / "poqi" / "options" / "search.py"
+    today = options.read_text(encoding="utf-8")
+    former, count = re.subn(
+        r"type=name_engine,\s*choices=ENGINES", 'choices=("auto", "full", "composed")', today
+    )
+    assert count == 1
+    options.write_text(former, encoding="utf-8")
+    author = ("-c", "user.name=a", "-c", "user.email=a@b", "-c", "commit.gpgsign=false")
+    for words in (("init", "-q"), ("add", "."), (*author, "commit", "-qm", "all")):
+        subprocess.run(["git", *words], cwd=tmp_path, check=True)
+    options.write_text(today, encoding="utf-8")
+    with (tmp_path / "poqi_core" / "protocols" / "rules.py").open("a", encoding="utf-8") as rules:
+        rules.write("\nUNUSED = 1\n")
+    found = compare(tmp_path, *engine.split())
+    assert (found.returncode, found.stderr) == (0, "")
+    assert re.search(r"agreement +violated in \d steps +violated in \d steps", found.stdout)
 
 
 @pytest.mark.slow  # Starts other programs.

@@ -217,5 +217,5 @@ def test_what_makes_no_protocol_is_refused() -> None:
         Protocol([Clock], restarts=False)
     with pytest.raises(ModelError, match="a class with a method record"):
         Protocol([Clock], history={"time rises": Clock})
-    with pytest.raises(EngineError, match="use the engine fast or full"):
+    with pytest.raises(EngineError, match="use the engine fast or plain"):
         Protocol([Clock], network="fifo").check("reduced")

@@ -1,4 +1,4 @@
-"""Run the ``reduced``, ``full`` and ``fast`` engines, and choose their reductions."""
+"""Run the plain or the reduced search on one case, and choose the reductions."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass

@@ -1,4 +1,4 @@
-"""The ``composed`` engine: check the published protocol one view at a time.
+"""The search by views: check the published protocol one view at a time.
 
 A view is one primary's turn.  No step in a view depends on a message of another view, so the engine
 explores each view separately and then composes the views into runs.  The modules build on each

@@ -1,4 +1,4 @@
-"""Whether the ``composed`` engine answers a question, with the rules as they are now."""
+"""Whether the search by views answers a question, with the rules as they are now."""
 
 from poqi_checker.poqi_protocol.assumptions.answers import ONLY_ANSWERS, notes_what_it_answers
 from poqi_checker.poqi_protocol.assumptions.authors import ignores_impostors
@@ -17,13 +17,14 @@ from poqi_checker.poqi_protocol.search_by_views.reward_flow import find_steering
 from poqi_checker.reasons import CausedByRules
 from poqi_checker.safeguards import Safeguards
 from poqi_checker.separate_views import Setting, obstacle_in_options, obstacle_in_property
+from poqi_common.old_engines import VIEWS
 from poqi_core.config import Config
 from poqi_core.properties import Property
 
 
 def obstacle_to_separate_views(question: Setting, entry: Property) -> str | None:
-    """Say why the ``composed`` engine does not check ``entry``; None if it does."""
-    if question.engine not in ("auto", "composed"):
+    """Say why the search by views does not check ``entry``; None if it does."""
+    if question.engine not in ("auto", VIEWS):
         return question.named_engine
     return (
         obstacle_in_options(question)

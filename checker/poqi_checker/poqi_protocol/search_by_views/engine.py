@@ -1,4 +1,4 @@
-"""Run the ``composed`` engine: chain views into runs, and check these runs."""
+"""Run the search by views: chain views into runs, and check these runs."""
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
@@ -99,7 +99,7 @@ class _Findings:
 
 
 class SearchByViews:
-    """The ``composed`` engine, which explores one view at a time and composes the views into runs.
+    """The search by views, which explores one view at a time and composes the views into runs.
 
     All instances with the same configuration share one engine, so a view that occurs in many
     instances is explored only once.

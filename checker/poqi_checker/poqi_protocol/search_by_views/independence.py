@@ -1,4 +1,4 @@
-"""Test on random events that views are independent, as the ``composed`` engine assumes.
+"""Test on random events that views are independent, as the search by views assumes.
 
 The engine simulates only view 0, and one node of those that predict the same label.  In the test,
 a node gets random events in any view.  A copy gets the same events translated to view 0, with

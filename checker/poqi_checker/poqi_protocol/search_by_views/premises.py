@@ -1,4 +1,4 @@
-"""Check the automata of the ``composed`` engine against the protocol's code.
+"""Check the automata of the search by views against the protocol's code.
 
 An automaton (:mod:`.node`) is derived from view 0.  The engine uses it for every view, and runs the
 code along only one path to each end of a view.  This module runs the code along every transition,
@@ -80,7 +80,7 @@ def meets_premises(config: Config) -> bool:
 @until_edited
 @lru_cache
 def broken_premise(config: Config) -> str | None:
-    """Return what the code does that the ``composed`` engine rules out; None if nothing."""
+    """Return what the code does that the search by views rules out; None if nothing."""
     fields = list_open_fields(config) if Safeguards.of(config).watches_steps else {}
     watched = [field.watched() for field in fields.values()]
     try:

@@ -16,7 +16,7 @@ from poqi_core.runs.run import Delivery, Run
 from poqi_traces.effects import has_effect
 
 MOST_REPLAYS = 20
-"""The number of failed replays after which the ``composed`` engine gives up on a property.
+"""The number of failed replays after which the search by views gives up on a property.
 
 That engine finds counterexamples in the asynchronous network.  To check lock-step rounds, it
 replays each counterexample in rounds.  A replay fails if the violation disappears.  If all replays

@@ -463,7 +463,7 @@ class ExploredViews:
         """Return the automaton of a node of ``group``, as the primary or as a validator.
 
         Raises:
-            QuestionError: the ``composed`` engine cannot be used with these readings.
+            QuestionError: the search by views cannot be used with these readings.
         """
         key = group.label, group.remembers_proposal, is_primary
         if key not in self._roles:
