@@ -1,8 +1,9 @@
 """Tests of which package may import which, and of what only ``poqi_core`` may do.
 
 ``poqi_core`` imports no other package of the project, and only a few modules of the standard
-library.  So it cannot do input or output, read a clock or draw a random number.  Only ``poqi_core``
-may count votes and compare them with thresholds.
+library.  So it cannot do input or output, read a clock or draw a random number.  No other package
+repeats the published protocol's thresholds.  The runner does count the plurality a second time, for
+speed, and ``tests/python/test_certainty.py`` compares that count with the core's.
 """
 
 import ast
@@ -364,6 +365,31 @@ def test_a_folder_imports_only_the_folders_before_it(package: str) -> None:
         if order.index(parts[imported]) > order.index(parts[module])
         and parts[imported] not in BACKWARDS.get(module, ())
     ] == []
+
+
+ARCHITECTURE = (ROOT / "ARCHITECTURE.md").read_text(encoding="utf-8")
+
+
+def test_the_architecture_lists_the_packages_in_their_order_and_with_their_sizes() -> None:
+    rows = re.findall(r"^\| `(\w+)/` \| ([\d,]+) \|", ARCHITECTURE, re.M)
+    place = {name: row for row, (name, _) in enumerate(rows)}
+    rank = {package: place[FOLDERS.get(package, package)] for package in PACKAGES}
+    for package, imported in MAY_IMPORT.items():
+        assert [other for other in imported if rank[other] > rank[package]] == [], package
+    for name, stated in rows:
+        files = (ROOT / name).rglob("*.tla" if name == "spec" else "*.py")
+        lines = sum(file.read_bytes().count(b"\n") for file in files if "TTrace" not in file.name)
+        assert int(stated.replace(",", "")) == pytest.approx(lines, rel=0.25), name
+
+
+def test_the_architecture_lists_the_folders_of_a_package_in_their_order() -> None:
+    tables = re.findall(r"^\| in `(\S+)/` .*\n((?:\|.*\n)+)", ARCHITECTURE, re.M)
+    packages = {folder(package): package for package in ORDER}
+    assert tables
+    for path, rows in tables:
+        listed = re.findall(r"^\| `(\w+)(?:/|\.py)` \|", rows, re.M)
+        order = ORDER[packages[ROOT / path]].split()
+        assert listed == [name for name in order if name in listed or (ROOT / path / name).is_dir()]
 
 
 def test_reading_by_a_schema_reaches_nothing_of_the_guess() -> None:

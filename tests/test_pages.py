@@ -371,11 +371,6 @@ def test_an_example_that_checks_a_property_states_its_samples(page: str) -> None
     assert [words for words in checks if not words & {"--samples", "--predictions"}] == []
 
 
-def test_the_architecture_lists_each_folder_once() -> None:
-    folders = re.findall(r"^\| `(\S+/)`", (ROOT / "ARCHITECTURE.md").read_text("utf-8"), re.M)
-    assert len(folders) == len(set(folders)) > 20
-
-
 def test_the_pages_that_the_code_names_exist() -> None:
     folders = (
         "poqi",
