@@ -9,9 +9,10 @@ The search leaves out two kinds of lies:
 - A lie that has no effect on any node at once.  Such a lie could only wait at the nodes.
 - A prepare or commit that a node only counts, until an honest node is in the same tally.  Liars
   alone are no quorum, so the lie can as well come then.  This is the one *reduction*.  With edited
-  rules, it steps aside wherever such lies would change a next step (:mod:`.postponed_votes`).
+  rules, it steps aside wherever such lies would change a next step
+  (:mod:`.all_nodes.postponed_votes`).
 
-It also skips the messages that the rules say they ignore (:mod:`.premises`).
+It also skips the messages that the rules say they ignore (:mod:`.all_nodes.premises`).
 """
 
 from collections import OrderedDict, defaultdict
