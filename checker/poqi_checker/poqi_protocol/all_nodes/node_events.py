@@ -1,6 +1,6 @@
 """What can happen to one node within a lock-step round, and what properties see of it.
 
-The search of single states (:mod:`..all_nodes.rounds`) takes a node's events from here too.
+All searches of rounds take a node's events from here, including those of :mod:`.rounds`.
 States and events are their numbers in :class:`poqi_core.runs.lock_step_rounds.RoundRules`.
 """
 
