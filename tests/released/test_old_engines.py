@@ -16,7 +16,7 @@ FORMER = re.compile(r"\b(full|composed|compositional|state_sets|monolithic)\b")
 SEARCHES = pytest.mark.parametrize(
     ("name", "former", "network", "printed"),
     [
-        ("plain", "full", "rounds", "plain search in rounds"),
+        ("plain", "full", "rounds", "plain search"),
         ("plain", "full", "asynchronous", "plain search"),
         ("views", "composed", "asynchronous", "search by views"),
     ],
@@ -56,6 +56,8 @@ def test_the_screen_has_no_former_name(name, former, network, printed, limit, st
     text = run(f"{CHECK} --network {network} --engine {former} --verbose {limit}", status)
     assert f"engine {name}" in text
     assert not FORMER.search(text)
+    if status == 0:  # The manual says that this tells the two forms of the plain search apart.
+        assert ("a set of states for each node" in text) == (network == "rounds")
 
 
 def test_help_and_errors_offer_only_the_names_of_the_manual(run) -> None:

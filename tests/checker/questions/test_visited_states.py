@@ -40,7 +40,7 @@ def test_every_method_has_a_name_that_fits_a_table() -> None:
         (CheckMethod.COMPOSED, "search by views", "compositional search"),
         (CheckMethod.EVIDENCE, "search of evidence", "compositional search"),
         (CheckMethod.REDUCED, "reduced search", "search with reductions"),
-        (CheckMethod.STATE_SETS, "plain search in rounds", "plain search"),
+        (CheckMethod.STATE_SETS, "plain search", "plain search"),
     ],
 )
 def test_programs_keep_the_released_name_of_a_method(method, printed, released) -> None:

@@ -1,6 +1,6 @@
 """The plain search in rounds: every run of a case, with every lie in every state.
 
-Unlike the plain search of :mod:`poqi_checker.engine.plain_search`, it keeps a set of states for
+Unlike the general form in :mod:`poqi_checker.engine.plain_search`, it keeps a set of states for
 each node, and never lists their combinations.  The first six files below import only each other,
 the core, a case's bounds, the budget and ``poqi_traces.effects``.  Read them in this order, after
 the rules of a round in ``poqi_core/runs/lock_step_rounds.py``:
