@@ -62,6 +62,19 @@ def test_answers_outlast_a_change_of_the_code_that_calls_models(file, counts, tm
     assert change == (gone if counts else "")
 
 
+@pytest.mark.parametrize("numbers", [2, 3])
+def test_a_stamp_without_a_digest_tells_whether_its_file_has_changed(numbers, tmp_path):
+    """The note of 0.4.0 has only a file's size and the time of its last change."""
+    file = tmp_path / "weights.txt"
+    file.write_text("1")
+    status = file.stat()
+    stamp = [status.st_size, status.st_mtime_ns, status.st_ctime_ns][:numbers]
+    note = {"files": {str(file): stamp}}
+    assert Dependencies({}).change_since(note) == ""
+    file.write_text("22")
+    assert Dependencies({}).change_since(note) == str(file)
+
+
 def test_a_pickled_violation_of_validity_is_one_of_participation(tmp_path):
     check = unpickled(RELEASE_0_9, "check")
     for result in check, pickle.loads(pickle.dumps(check)):

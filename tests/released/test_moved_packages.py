@@ -12,6 +12,7 @@ import pytest
 
 import poqi_custom
 import poqi_ensembles
+from poqi.command_line.errors import failure
 from poqi_custom.examples import two_phase_commit
 
 MODULES = [one.name for one in walk_packages(poqi_custom.__path__, "poqi_custom.") if not one.ispkg]
@@ -91,3 +92,22 @@ def test_a_pickle_finds_its_class_although_git_has_left_the_former_folder(tmp_pa
     )
     printed = subprocess.check_output([sys.executable, "-c", program], text=True)
     assert printed == "poqi_ensembles.models.inputs.input_set\n"
+
+
+@pytest.mark.parametrize(
+    ("missing", "is_installed", "folder"),
+    [
+        ("poqi_ensembles", False, "ensembles"),
+        ("poqi_custom.model", False, "extensions"),
+        ("poqi_ensembles.typo", True, None),
+        ("another_package", True, None),
+    ],
+)
+def test_only_a_package_that_the_installation_lacks_asks_for_a_new_one(
+    missing, is_installed, folder, monkeypatch
+) -> None:
+    if not is_installed:
+        monkeypatch.delitem(sys.modules, missing.partition(".")[0])
+    message, status = failure(ModuleNotFoundError("no such module", name=missing), ["evaluate"])
+    assert re.findall(r"needs the folder (\w+)/", message) == ([folder] if folder else [])
+    assert status == (2 if folder else 4)

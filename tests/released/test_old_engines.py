@@ -10,7 +10,7 @@ from poqi.main import main
 from poqi_checker.question import Question
 from poqi_custom.examples import two_phase_commit
 
-CHECK = "check -n 3 -f 1 --predictions ?AB --views 1 --property integrity --workers 1"
+CHECK = "check -n 3 -f 1 --predictions AA? --views 1 --property agreement --workers 1"
 FORMER = re.compile(r"\b(full|composed|compositional|state_sets|monolithic)\b")
 
 SEARCHES = pytest.mark.parametrize(
@@ -44,7 +44,7 @@ def test_either_name_runs_the_same_search(name, former, network, printed, run) -
     assert Question(3, 1, network=network, engine=name).engine == former
     for one in name, former:
         found = poqi.check(
-            3, 1, "integrity", predictions="?AB", views=1, network=network, engine=one, workers=1
+            3, 1, "agreement", predictions="AA?", views=1, network=network, engine=one, workers=1
         )
         assert f"  {printed}, " in str(found)
 
@@ -57,7 +57,7 @@ def test_the_screen_has_no_former_name(name, former, network, printed, limit, st
     assert f"engine {name}" in text
     assert not FORMER.search(text)
     if status == 0:  # The manual says that this tells the two forms of the plain search apart.
-        assert ("a set of states for each node" in text) == (network == "rounds")
+        assert ("counted a state of the plain search in rounds" in text) == (network == "rounds")
 
 
 def test_help_and_errors_offer_only_the_names_of_the_manual(run) -> None:
