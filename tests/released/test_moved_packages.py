@@ -108,6 +108,8 @@ def test_only_a_package_that_the_installation_lacks_asks_for_a_new_one(
 ) -> None:
     if not is_installed:
         monkeypatch.delitem(sys.modules, missing.partition(".")[0])
-    message, status = failure(ModuleNotFoundError("no such module", name=missing), ["evaluate"])
+    with pytest.raises(ModuleNotFoundError) as caught:
+        raise ModuleNotFoundError("no such module", name=missing)
+    message, status = failure(caught.value, ["evaluate"])
     assert re.findall(r"needs the folder (\w+)/", message) == ([folder] if folder else [])
     assert status == (2 if folder else 4)
