@@ -60,6 +60,15 @@ def test_the_screen_has_no_former_name(name, former, network, printed, limit, st
         assert ("counted a state of the plain search in rounds" in text) == (network == "rounds")
 
 
+def test_saved_cases_keep_the_former_name(run, tmp_path) -> None:
+    """With another one, a folder of an earlier release would be refused as another check's."""
+    asked = f"{CHECK} --network rounds --save {tmp_path}"
+    run(f"{asked} --engine plain", 0)
+    stored = "".join(file.read_text(encoding="utf-8") for file in tmp_path.glob("cases-*.json"))
+    assert {*re.findall(r'"engine": ?"(\w+)"', stored)} == {"full"}
+    assert "engine is plain there, and views here" in run(f"{asked} --engine composed", 2)
+
+
 def test_help_and_errors_offer_only_the_names_of_the_manual(run) -> None:
     helped = re.search(r"--engine NAME.*?--abstract", run("check --help-all", 0))[0]
     with pytest.raises(ValueError, match="invalid choice") as called:
