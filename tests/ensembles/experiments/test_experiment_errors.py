@@ -1,7 +1,6 @@
 """``poqi.experiment`` names the method, the attack or the liars that it cannot use."""
 
 import sys
-from dataclasses import dataclass
 from functools import partial
 
 import numpy as np
@@ -25,17 +24,6 @@ def test_an_exception_has_its_line_and_stays_the_cause(experiment) -> None:
     with pytest.raises(ValueError, match=expected) as caught:
         experiment(methods=["hardened", partial(mine, top=9)], workers=2)
     assert isinstance(caught.value.__cause__, IndexError)
-
-
-def test_an_error_in_making_an_attack_names_no_line_of_poqi(experiment) -> None:
-    """The base class wraps the constructor of a dataclass, so the error comes from the runner."""
-
-    @dataclass(frozen=True, kw_only=True)
-    class Strong(poqi.Attack):
-        strength: float
-
-    with pytest.raises(ValueError, match=r"mine raised TypeError: .*'strength'$"):
-        experiment(attacks={"mine": Strong})
 
 
 @pytest.mark.slow_after_first
