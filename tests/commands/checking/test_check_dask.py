@@ -170,7 +170,8 @@ def pause_with_a_chunk_behind():
     time.sleep(240)
 
 with Client(sys.argv[1]) as client:
-    client.submit(pause_with_a_chunk_behind).result()
+    # Unbound, the task would move to the next worker when this one is killed, and pause that too.
+    client.submit(pause_with_a_chunk_behind, workers=[*client.nthreads()]).result()
 """
 
 
@@ -180,14 +181,13 @@ def test_a_chunk_on_a_paused_worker_is_named_beside_a_running_one(tmp_path) -> N
         # Without this, Dask often moves the chunk by itself.
         cluster.start("-c", STOP_STEALING, cluster.address).wait(240)
         cluster.add_workers(1)
-        other = cluster.start("-c", OTHER_WORK, cluster.address)
+        cluster.start("-c", OTHER_WORK, cluster.address)
         until((tmp_path / "working").exists)
         program = cluster.start("-c", WAITING, cluster.address, stderr=file)
         until(lambda: "every Dask worker is paused" in log.read_text())
         cluster.add_workers(2)
         address = re.search(r"Start worker at: +(\S+)", cluster.logs[0].read_text())[1]
         until(lambda: f"waits on a paused Dask worker ({address})" in log.read_text())
-        other.kill()
         cluster.workers[0].kill()
         assert program.wait(240) == 0, log.read_text()
 
