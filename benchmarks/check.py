@@ -367,7 +367,9 @@ def compare_engines() -> None:
         f"\n{'instance':<14}{'engine':<9}{'states':>10}{'transitions':>13}{'seconds':>9}{'k/s':>7}"
     )
     for pattern, views in COMPARED:
-        question = Question(4, 1, predictions=parse_patterns(pattern), views=views)
+        question = Question(
+            4, 1, predictions=parse_patterns(pattern), views=views, network="asynchronous"
+        )
         (instance,) = question.instances()
         for name, network in (("plain", Interleavings), ("reduced", MacroSteps)):
             observer = RecordObserver(instance, PROPERTIES)

@@ -69,6 +69,7 @@ class Case(NamedTuple):
             readings=with_changes(PAPER, {"quorum": self.quorum}),
             predictions=parse_patterns(self.pattern),
             views=self.views,
+            network="asynchronous",
         )
         (instance,) = question.instances()
         values = constants(instance.config) | {

@@ -131,7 +131,11 @@ def search_that_misses_everything(monkeypatch) -> None:
 
 
 SPLIT = Question(
-    4, 1, predictions=parse_patterns("?AAB"), properties=properties_named(["termination"])
+    4,
+    1,
+    predictions=parse_patterns("?AAB"),
+    properties=properties_named(["termination"]),
+    network="asynchronous",
 )
 
 

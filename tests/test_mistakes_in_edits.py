@@ -35,7 +35,15 @@ def test_an_exception_of_the_checker_is_not_blamed_on_an_edit(monkeypatch) -> No
 @pytest.mark.parametrize("workers", [1, 2])
 def test_a_caller_in_python_gets_the_exception_with_its_event(workers, monkeypatch) -> None:
     edit(monkeypatch, published, "_count_commit", LINE, f"{LINE}    Fraction(1, 0)\n")
-    question = Question(3, 1, engine="full", views=1, properties=properties_named(["agreement"]))
+    question = Question(
+        3,
+        1,
+        engine="full",
+        views=1,
+        properties=properties_named(["agreement"]),
+        network="asynchronous",
+        samples=1,
+    )
     with pytest.raises(ZeroDivisionError) as raised:
         answer(replace(question, network="rounds"), Limits(workers=workers))
     (note,) = raised.value.__notes__

@@ -13,6 +13,7 @@ from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
 from poqi_checker.poqi_protocol.assumptions.added_messages import require_usable_messages
 from poqi_checker.poqi_protocol.assumptions.non_labels import list_sent_non_labels
 from poqi_checker.poqi_protocol.planner.conclusion import conclude
+from poqi_checker.poqi_protocol.planner.late_samples import with_late_samples
 from poqi_checker.poqi_protocol.planner.methods import ask_in_order
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.results.cache import notice_edits
@@ -44,7 +45,7 @@ def answer(
     progress.
 
     Raises:
-        QuestionError: too many instances would have to be searched, or an edited rule is not
+        QuestionError: the stated bounds have too many instances, or an edited rule is not
             deterministic, raises an exception, or rules out the engine that was named.
     """
     started = time.monotonic()
@@ -56,6 +57,7 @@ def answer(
         try:
             ask_in_order(partial)
             found = with_tested_premises(question, conclude(partial))
+            found = with_late_samples(question, found, partial.limits_left(), report)
             return with_deciding_bounds(question, found)
         except UndeclaredPartError as error:
             declared = tuple(map(error.declared_in, question.properties))

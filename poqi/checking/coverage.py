@@ -6,7 +6,6 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 
 import poqi_traces
-from poqi.checking.default_report import DefaultReport
 from poqi.checking.question_report import QuestionReport
 from poqi.checking.report import CheckReport
 from poqi.checking.requests import CheckRequest
@@ -17,7 +16,6 @@ from poqi_checker.budget import STOP_REASONS, Budget, Resource
 from poqi_checker.poqi_protocol.analyses.rule_coverage import RULES, RuleCoverage, measure_coverage
 from poqi_checker.verdict import Verdict
 from poqi_common.arguments import spell_argument
-from poqi_common.errors import Exit
 from poqi_common.interrupt import ctrl_c_of_a_command
 from poqi_common.output import STANDARD_STREAM
 from poqi_common.progress import TaskProgress
@@ -54,15 +52,12 @@ class CoverageReport(CheckReport):
     coverage: RuleCoverage
     rule: str | None = None
 
+    schema = QuestionReport.schema
+
     @property
     def verdict(self) -> Verdict:
         """The verdict of the check."""
         return self.check.verdict
-
-    @property
-    def status(self) -> Exit:
-        """The exit status of the check."""
-        return self.check.status
 
     @property
     def counterexample(self) -> Trace | None:
@@ -77,7 +72,7 @@ class CoverageReport(CheckReport):
             None,
             profile=self.scope.profile,
             scope=scope,
-            command=this_command(),
+            command=this_command(self.check.scope.question),
             is_ordered=self.scope.question.is_ordered,
         )
 
@@ -176,14 +171,13 @@ def _format_rules(counts: Mapping[str, int], *, has_words: bool) -> list[str]:
 
 
 def add_coverage(request: CheckRequest, check: CheckReport) -> CoverageReport:
-    """Play the runs for the report of ``request``; in the default check, with two samples."""
+    """Play the runs for the report of ``request``."""
     assert isinstance(check, QuestionReport), "a membership change has no coverage"
-    scopes = [check.four.scope, check.scope] if isinstance(check, DefaultReport) else [check.scope]
     seconds = request.search.max_seconds
     if seconds is not None:
-        seconds = max(seconds - sum(scope.answer.seconds for scope in scopes), _LEAST_SECONDS)
+        seconds = max(seconds - check.scope.answer.seconds, _LEAST_SECONDS)
     budget = Budget(seconds=seconds, exhausted=Resource.CTRL_C if check.is_interrupted else None)
-    question = scopes[0].question
+    question = check.scope.question
     if question.is_for_any_sample:  # Real runs have a certain number of samples.
         rows = question.predictions and question.predictions * 2
         question = replace(question, abstract=(), samples=2, predictions=rows)

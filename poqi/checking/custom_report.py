@@ -185,7 +185,7 @@ class MembershipReport(CustomReport, TableReport):
         if is_verbose:
             notes += [describe_effort(findings, self.seconds), *self.tabulate_scope().splitlines()]
         scope = dict(findings.scope_rows)
-        return VerdictTable(self.protocol, scope["faults"], [(scope["bounds"], rows)], notes)
+        return VerdictTable(self.protocol, scope["faults"], scope["bounds"], rows, notes)
 
     def as_text(self, trace_file: Path | None = None, *, is_verbose: bool) -> str:
         """Return the first counterexample, and the table."""

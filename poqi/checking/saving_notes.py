@@ -4,11 +4,9 @@ from collections.abc import Iterator
 from concurrent.futures import BrokenExecutor
 from contextlib import contextmanager
 
-from poqi.checking.default_report import DefaultReport
 from poqi.checking.question_report import QuestionReport
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.results.saved_cases import CaseFolder
-from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
 from poqi_common.arguments import spell_either
 from poqi_common.words import counted
 
@@ -24,12 +22,7 @@ _NO_LIMIT = {Resource.CTRL_C, Resource.WORKER}
 
 def list_stops(report: QuestionReport) -> set[Resource | None]:
     """Return what has ended the searches of a check before their time."""
-    return {answer.exhausted for answer in _list_answers(report)}.difference(_NO_STOP)
-
-
-def _list_answers(report: QuestionReport) -> list[QuestionResult]:
-    parts = [report.four, report] if isinstance(report, DefaultReport) else [report]
-    return [part.scope.answer for part in parts]
+    return {report.scope.answer.exhausted}.difference(_NO_STOP)
 
 
 def _promise_progress() -> str:
@@ -62,7 +55,7 @@ def describe_saving(report: QuestionReport, folder: CaseFolder | None) -> list[s
         elif stops and (folder.added or (folder.found and stops <= _NO_LIMIT)):
             note += f"; {_promise_progress()}"
         return [note] if folder.restart is None else [folder.restart, note]
-    if stops and sum(answer.seconds_in_cases for answer in _list_answers(report)) > LONG_SEARCH:
+    if stops and report.scope.answer.seconds_in_cases > LONG_SEARCH:
         option = spell_either(command="--save FOLDER", call="save='FOLDER'")
         return [f"with {option}, a check keeps its finished cases, and can be resumed"]
     return []

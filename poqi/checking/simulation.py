@@ -129,7 +129,7 @@ class SimulationReport(TableReport):
             entry,
             profile=self.scope.profile,
             scope=sentence,
-            command=this_command(),
+            command=this_command(self.scope.question),
             is_ordered=self.scope.question.is_ordered,
         )
 
@@ -182,7 +182,8 @@ class SimulationReport(TableReport):
         return VerdictTable(
             describe_protocol(scope),
             describe_faults(scope),
-            [(describe_bounds(scope), [entry.as_row() for entry in entries])],
+            describe_bounds(scope),
+            [entry.as_row() for entry in entries],
             [effort, *(f"note: {note}" for note in self.notes)],
             ["Finding nothing in random runs proves nothing."],
             order=describe_order(scope.question),

@@ -5,7 +5,7 @@ import sys
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from poqi.checking.follow_ups import spell_checks_without_premises
-from poqi.checking.question_report import QuestionReport, spell_notes
+from poqi.checking.question_report import QuestionReport
 from poqi.checking.scope import Scope
 from poqi.checking.scope_text import describe_any_size, describe_bounds, describe_premises
 from poqi.checking.sizes import Size, SizeResult, SizesRequest, check_sizes, judge_sizes
@@ -146,7 +146,7 @@ def _list_remarks(result: SizeResult) -> Iterator[str]:
         is_bounded or any(one.omits_abstentions for one in scope.answer.results)
     ):
         yield describe_bounds(scope)
-    yield from spell_notes([report], is_verbose=False)
+    yield from report.spell_notes(is_verbose=False)
 
 
 def _point_to_second_opinion(results: Sequence[SizeResult]) -> list[str]:

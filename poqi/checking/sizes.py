@@ -6,7 +6,6 @@ from dataclasses import dataclass, field, replace
 from itertools import product
 from typing import NamedTuple
 
-from poqi.checking.paper_question import SAMPLES, network_of_the_paper
 from poqi.checking.question_report import QuestionReport, build_report
 from poqi.checking.question_warnings import find_warnings, note_single_node
 from poqi.checking.requests import QuestionRequest, SearchSettings
@@ -21,7 +20,6 @@ from poqi_common.errors import CommandError, Exit
 from poqi_common.interrupt import interrupted
 from poqi_common.terminal import has_reader_left
 from poqi_core.properties import OF_THE_PAPER
-from poqi_core.runs.faults_and_networks import FAULTS
 from poqi_core.version import format_fields
 
 SECONDS_OF_A_SIZE = 60.0
@@ -89,16 +87,9 @@ class SizesRequest:
 
     def _build_question(self, size: Size) -> Question | str:
         given = self.question
-        network = "rounds" if FAULTS[given.fault].crashes else network_of_the_paper(given.rules)
-        is_any = "sample" in given.abstract  # It has its own samples and properties.
-        request = replace(
-            given,
-            nodes=size.nodes,
-            faults=size.faults,
-            properties=given.properties or (() if is_any else OF_THE_PAPER),
-            network=given.network or network,
-            samples=SAMPLES if given.samples is None and not is_any else given.samples,
-        )
+        is_any = "sample" in given.abstract  # It has its own properties.
+        properties = given.properties or (() if is_any else OF_THE_PAPER)
+        request = replace(given, nodes=size.nodes, faults=size.faults, properties=properties)
         try:
             return request.build_question(self.search.engine)
         except CommandError as error:

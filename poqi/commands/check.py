@@ -1,13 +1,13 @@
 """Search all runs within bounds for one that violates a property.
 
 Examples:
-  poqi check -n 4 -f 1 --samples 2 --network rounds --trace out.itf.json
-  poqi check -n 4 -f 1 --samples 2 --profile hardened
   poqi check -n 4 -f 1
+  poqi check -n 4 -f 1 --property agreement --trace out.itf.json
+  poqi check -n 4 -f 1 --profile hardened
 
 A sample is one input that the nodes classify, like a request in PBFT.  A view is one primary's
 attempt to get a sample decided.  Any F of the N nodes are faulty, as --fault says.
-With only -n, -f, --profile and --reading, the paper's four properties come first, for two samples.
+The default is two samples in the paper's lock-step rounds; hardened needs no rounds.
 Exit status: 0 holds, 1 violated, 2 wrong options, 3 undetermined.
 """
 
@@ -15,7 +15,7 @@ import argparse
 import os
 
 from poqi.checking.coverage import add_coverage
-from poqi.checking.question_warnings import ALREADY_WARNED, IN_COMPARISON, warn_of_second_sample
+from poqi.checking.question_warnings import ALREADY_WARNED, DEFAULT_SAMPLES
 from poqi.checking.report import AUDIT, CheckReport, print_report
 from poqi.checking.requests import CheckRequest
 from poqi.checking.search import search
@@ -48,14 +48,12 @@ def run(arguments: argparse.Namespace) -> int:
 def _check(arguments: argparse.Namespace) -> int:
     if (sizes := read_sizes(arguments)) is not None:
         return print_sizes(sizes, _warn, as_json=arguments.json, is_verbose=arguments.verbose)
+    if DEFAULT_SAMPLES in os.environ:
+        arguments.samples = None
     request = read_check(arguments)
     report: CheckReport
     if isinstance(request, CheckRequest):
         report = search(request, _warn)
-        fields = 'the JSON\'s "verdict" and "results"' if arguments.json else None
-        if IN_COMPARISON not in os.environ:  # A comparison says the same below its table.
-            for warning in warn_of_second_sample(report, fields=fields, status="the exit status"):
-                _warn(warning)
         if request.coverage:
             report = add_coverage(request, report)
     else:

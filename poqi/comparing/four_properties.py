@@ -13,7 +13,6 @@ from poqi.checking.follow_ups import (
     spell_checks_without_premises,
     spell_follow_ups,
 )
-from poqi.checking.paper_question import SAMPLES, question_of_the_paper
 from poqi.checking.report import TableReport
 from poqi.checking.requests import PaperComparisonRequest, QuestionRequest
 from poqi.checking.scope import Scope
@@ -43,7 +42,13 @@ from poqi_checker.poqi_protocol.planner.notes import (
 )
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
 from poqi_checker.progress import Progress, SearchProgress
-from poqi_checker.question import MOST_INSTANCES, Question, TooManyInstancesError
+from poqi_checker.question import (
+    MOST_INSTANCES,
+    SAMPLES,
+    Question,
+    TooManyInstancesError,
+    properties_named,
+)
 from poqi_checker.verdict import Verdict
 from poqi_common.core_edits import list_edit_fields
 from poqi_common.errors import CommandError, Exit
@@ -327,18 +332,19 @@ def compare_with_repair(request: PaperComparisonRequest) -> PaperComparison:
 
 def _build_question(nodes: int, faults: int, profile: str, names: Iterable[str]) -> Question:
     try:
-        return question_of_the_paper(nodes, faults, PROFILES[profile], names)
+        asked = properties_named(names)
+        return Question(nodes, faults, PROFILES[profile], samples=SAMPLES, properties=asked)
     except (QuestionError, ConfigError) as error:
         if not isinstance(error, TooManyInstancesError):
             raise CommandError(str(error)) from error
     pattern = "?" * faults + ("AB" * nodes)[: nodes - faults]
-    runs = QuestionRequest(nodes, faults, network="rounds")
+    runs = QuestionRequest(nodes, faults)
     one_case = spell_check(replace(runs, predictions=f"{pattern},{pattern}"))
     raise CommandError(
         f"there are more than {MOST_INSTANCES:,} combinations of predictions and faulty nodes.  "
         "Check one of them, or draw them at random; add --profile synchronous for the repair:\n"
         f"  {one_case}\n"
-        f"  {spell_check(replace(runs, samples=SAMPLES), 'simulate')}"
+        f"  {spell_check(runs, 'simulate')}"
     )
 
 

@@ -43,7 +43,7 @@ def suggest_trace_check(
         return None
     question, other_network = _keep_order(question, trace.order)
     check = suggest_check(profile, question, name)
-    if (check.runs.network or Question.network) != question.network:
+    if check.runs.network != question.network:
         other_network = "under partial synchrony, as no check in the trace's network can confirm it"
     return TraceCheck(check.command, tuple(filter(None, (other_network, other_bounds))))
 

@@ -249,7 +249,9 @@ def test_a_result_is_true_only_if_all_holds():
     lit = poqi.Protocol([Light], never={"dark": lambda all: all[0].on})
     fine = poqi.Protocol([Light], never={"gone": lambda all: all[0].on is None})
     reached = poqi.Protocol([Light], sometimes={"lit": lambda all: all[0].on})
-    asked = answer(Question(4, 1, predictions=parse_patterns("?AAB"), views=1))
+    asked = answer(
+        Question(4, 1, predictions=parse_patterns("?AAB"), views=1, network="asynchronous")
+    )
     for result in (poqi.check(4, 1, "agreement", **small), fine.check(), reached.simulate(9)):
         assert result
     for result, shown in (

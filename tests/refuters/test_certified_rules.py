@@ -46,7 +46,7 @@ def list_agreed_evidence(config, votes, liars, runs):
     rows = (tuple(None if node in liars else label for node, label in enumerate(votes)),)
     network = "rounds" if config.has_broadcast else "asynchronous"
     question = Question(
-        config.nodes, config.faults, config.readings, network=network, predictions=rows
+        config.nodes, config.faults, config.readings, network=network, predictions=rows, samples=1
     )
     for number in range(runs):
         run = run_of(question, question.instance(rows), (), Random(f"{rows} {number}")).run

@@ -48,7 +48,12 @@ class Table(NamedTuple):
             for row in self.votes.T.tolist()
         )
         question = Question(
-            len(self.votes), self.faults, readings, samples=len(rows), predictions=rows
+            len(self.votes),
+            self.faults,
+            readings,
+            samples=len(rows),
+            predictions=rows,
+            network="asynchronous",
         )
         for number in range(runs):
             random = Random(f"{rows} {number}")

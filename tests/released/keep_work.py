@@ -54,7 +54,9 @@ def questions():
 
 
 def pickles():
-    question = Question(4, 0, predictions=parse_patterns("ABBB"), properties=(VALIDITY,))
+    question = Question(
+        4, 0, predictions=parse_patterns("ABBB"), properties=(VALIDITY,), network="asynchronous"
+    )
     yield "question", question
     yield "answer", answer(question)
     yield "check", poqi.check(4, 0, "validity", predictions="ABBB")

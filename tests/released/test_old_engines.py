@@ -41,7 +41,7 @@ def test_either_name_runs_the_same_search(name, former, network, printed, run) -
     )
     assert new == old
     assert new[0]["engine"] == former
-    assert Question(3, 1, network=network, engine=name).engine == former
+    assert Question(3, 1, network=network, engine=name, samples=1).engine == former
     for one in name, former:
         found = poqi.check(
             3, 1, "agreement", predictions="AA?", views=1, network=network, engine=one, workers=1

@@ -63,7 +63,13 @@ def test_a_pickled_result_has_what_it_had(release: str, name: str, tmp_path: Pat
 def test_a_pickled_question_keeps_a_reworded_property_as_one_of_poqi() -> None:
     agreement = property_named("agreement")
     mine = agreement._replace(name="mine", meaning="my words")
-    stored = Question(4, 1, properties=(agreement._replace(meaning="earlier words"), mine))
+    stored = Question(
+        4,
+        1,
+        properties=(agreement._replace(meaning="earlier words"), mine),
+        network="asynchronous",
+        samples=1,
+    )
     assert pickle.loads(pickle.dumps(stored)).properties == (agreement, mine)
 
 

@@ -173,6 +173,7 @@ def test_the_checker_says_what_tlc_finds(asked: Asked) -> None:
         views=number(text, "Views"),
         ballots=number(text, "Ballots"),
         properties=(property_named("termination"),),
+        network="asynchronous",
     )
     holds = promised(file) is None
     assert answer(question).results[0].verdict.value == ("holds" if holds else "violated")

@@ -28,7 +28,15 @@ def attack(profile: str, nodes: int, name: str) -> poqi_traces.Trace:
     readings, entry = PROFILES[profile], property_named(name)
     if profile == "hardened":
         readings = replace(readings, lock="none")
-    question = Question(nodes, (nodes - 1) // 3, readings, properties=(entry,), drawn=True)
+    question = Question(
+        nodes,
+        (nodes - 1) // 3,
+        readings,
+        properties=(entry,),
+        drawn=True,
+        network="asynchronous",
+        samples=1,
+    )
     for number in range(1_000):
         drawn = random_run(question, 1, number)
         if drawn.violated:

@@ -17,7 +17,9 @@ from poqi_traces.text.titles import title
 from tests.traces.helpers.trace_runs import by_name
 
 TERMINATION = properties_named(["termination"])
-QUESTION = Question(4, 1, HARDENED, PARTIALLY_SYNCHRONOUS, properties=TERMINATION, drawn=True)
+QUESTION = Question(
+    4, 1, HARDENED, PARTIALLY_SYNCHRONOUS, properties=TERMINATION, drawn=True, samples=1
+)
 
 
 def table_of(trace: poqi_traces.Trace) -> str:

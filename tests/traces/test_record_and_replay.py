@@ -41,7 +41,9 @@ def test_a_recorded_run_survives_its_file_and_replays(found: Found, tmp_path: Pa
 
 
 FAULTS = {
-    "fault silence: ": Question(4, 1, fault=SILENCE, predictions=parse_patterns("?AAB")),
+    "fault silence: ": Question(
+        4, 1, fault=SILENCE, predictions=parse_patterns("?AAB"), network="asynchronous"
+    ),
     "fault crash: ": Question(
         4, 1, network="rounds", fault=CRASH, predictions=parse_patterns("?AAA")
     ),

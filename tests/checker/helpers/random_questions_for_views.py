@@ -51,6 +51,7 @@ def _drawn(random: Random, most_nodes: int) -> Question:
                 ),
                 views=random.choice((1, 2, 2, 3)),
                 start_view=random.choice((0, 0, 1, 2)),
+                network="asynchronous",
             )
         except (ConfigError, ValueError):
             continue

@@ -20,7 +20,7 @@ def runs(monkeypatch, without_runs_with_copies) -> SimpleNamespace:
     of an edited rule, and ``is_interrupted`` presses Ctrl-C.
     """
     script = SimpleNamespace(played=Counter(), violate={}, error=None, is_interrupted=False)
-    instance = next(Question(4, 1).instances())
+    instance = next(Question(4, 1, network="asynchronous", samples=1).instances())
 
     def play(self, count, is_enough):
         check_budget()

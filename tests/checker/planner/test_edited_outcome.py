@@ -102,7 +102,9 @@ def test_a_walk_finds_a_violation_before_any_proof(monkeypatch, proved_steps):
     before_the_vote(monkeypatch, "support = 1")
     monkeypatch.setattr(proof, "step_against_agreement", lambda *_: pytest.fail("it was proved"))
     (entry,) = asked = properties_named(["decided-validity"])
-    (result,) = answer(Question(4, 1, HARDENED, properties=asked), Limits(shortest_work=0)).results
+    (result,) = answer(
+        Question(4, 1, HARDENED, properties=asked, samples=1), Limits(shortest_work=0)
+    ).results
     assert violates(result.run, entry)
 
 
@@ -122,7 +124,7 @@ def test_no_walk_goes_beyond_the_lies_or_the_engine_that_were_asked(options, is_
 
 @pytest.mark.slow  # Tests the symmetry of labels.
 def test_labels_are_not_renamed_for_an_edited_outcome_of_views(monkeypatch):
-    question = Question(4, 1, replace(HARDENED, outcome="vote"))
+    question = Question(4, 1, replace(HARDENED, outcome="vote"), network="asynchronous", samples=1)
     assert with_true_symmetry(question).instances_count == 4 * 4
     edit(monkeypatch, outcome_from_evidence, "_decide_by_views", "+= earned", "+= 2 * earned")
     assert with_true_symmetry(question).instances_count == 4 * 8
@@ -171,7 +173,9 @@ class TestWithProvedSteps:
         (entry,) = asked = properties_named(["decided-validity"])
         for readings in HARDENED, SYNCHRONOUS:
             network = "rounds" if readings is SYNCHRONOUS else "asynchronous"
-            (result,) = answer(Question(4, 1, readings, network, properties=asked)).results
+            (result,) = answer(
+                Question(4, 1, readings, network, properties=asked, samples=1)
+            ).results
             assert result.byzantine == (liar,)
             assert result.method_in_words == "search of outcomes"
             assert violates(result.run, entry)

@@ -428,7 +428,9 @@ def test_a_size_that_takes_too_much_work_gives_way_to_a_smaller_one(tmp_path, mo
 
 def test_no_proof_is_used_if_the_time_ends_during_the_check(tmp_path, monkeypatch) -> None:
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
-    found = answer(Question(6, 0, HARDENED, network="lossy", losses=1), Limits(seconds=0))
+    found = answer(
+        Question(6, 0, HARDENED, network="lossy", losses=1, samples=1), Limits(seconds=0)
+    )
     assert (found.verdict.value, found.exhausted) == ("undetermined", Resource.SECONDS)
     assert not found.rests_on_proof
 
@@ -443,7 +445,9 @@ def test_the_line_and_a_remedy_are_told_before_any_random_run(monkeypatch) -> No
 
     edit(monkeypatch, broadcast, "_is_signed", "    signers = ", "    import os\n    signers = ")
     monkeypatch.setattr(RandomRuns, "play", first_run)
-    question = Question(5, 1, SYNCHRONOUS, "rounds", properties=properties_named(["agreement"]))
+    question = Question(
+        5, 1, SYNCHRONOUS, "rounds", properties=properties_named(["agreement"]), samples=1
+    )
     answer(question, Limits(), lambda progress: told.append(progress.notice))
     notice = next(filter(None, told))
     assert "line 7, where it uses the syntax Import; move the import to the top" in notice
@@ -456,7 +460,7 @@ def test_above_ten_nodes_the_scope_draws_no_conclusion() -> None:
 
     def scope(nodes):
         asked = properties_named(["evidence-agreement"])
-        question = Question(nodes, 3, SYNCHRONOUS, "rounds", properties=asked)
+        question = Question(nodes, 3, SYNCHRONOUS, "rounds", properties=asked, samples=1)
         holds = PropertyResult("evidence-agreement", Verdict.HOLDS, method=CheckMethod.PROOF)
         found = replace(unanswered(question, None), results=(holds,))
         return " ".join(tabulate_scope(Scope("synchronous", question, found)).split())

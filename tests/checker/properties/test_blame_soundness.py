@@ -39,6 +39,8 @@ def question(
         views=views,
         ballots=ballots,
         properties=(BLAME_SOUNDNESS,),
+        network="asynchronous",
+        samples=1,
     )
 
 

@@ -43,7 +43,7 @@ def broken(question: Question) -> dict[str, int | None]:
 @pytest.mark.slow  # Runs a search.
 def test_three_nodes_of_which_one_is_faulty_keep_every_promise() -> None:
     """A soak tries each node as the faulty one, and each pattern with up to three labels."""
-    question = Question(3, 1, SYNCHRONOUS, network="rounds", labels=3, engine="reduced")
+    question = Question(3, 1, SYNCHRONOUS, network="rounds", labels=3, engine="reduced", samples=1)
     found = answer(scaled(ci=replace(question, byzantine=(1,), labels=1), soak=question))
     assert {result.name for result in found.results} >= {
         *("agreement", "integrity", "total-order-strict", "decided-validity", "unanimity"),
@@ -60,19 +60,21 @@ def test_three_nodes_of_which_one_is_faulty_keep_every_promise() -> None:
 @pytest.mark.parametrize(("nodes", "faults"), [(3, 1), (4, 1), *in_soak((2, 0), (3, 0), (4, 0))])
 def test_the_shipped_broadcast_passes_the_search_of_edited_ones(nodes: int, faults: int) -> None:
     """A check of unedited rules relies on the proof alone, so the search is made here."""
-    assert broadcast_holds(Question(nodes, faults, SYNCHRONOUS, network="rounds"), Budget())
+    assert broadcast_holds(
+        Question(nodes, faults, SYNCHRONOUS, network="rounds", samples=1), Budget()
+    )
 
 
 @pytest.mark.slow
 def test_the_search_of_the_broadcast_fails_if_a_liar_has_the_last_word() -> None:
     """With f = 0 there is only one round, in which the liar can tell two nodes two labels."""
-    question = Question(3, 0, SYNCHRONOUS, network="rounds", byzantine=(0,))
+    question = Question(3, 0, SYNCHRONOUS, network="rounds", byzantine=(0,), samples=1)
     assert not broadcast_holds(question, Budget())
 
 
 @pytest.mark.slow  # Runs a search.
 def test_a_proof_answers_for_seven_nodes_of_which_three_are_faulty() -> None:
-    question = Question(7, 3, SYNCHRONOUS, network="rounds", byzantine=(0, 1, 3))
+    question = Question(7, 3, SYNCHRONOUS, network="rounds", byzantine=(0, 1, 3), samples=1)
     assert covers(PROOF, question)
     assert not covers(PROOF, replace(question, faults=2, byzantine=(0, 1, 3)))
     assert not covers(PROOF, replace(question, network="lossy"))

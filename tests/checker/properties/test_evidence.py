@@ -42,7 +42,14 @@ def small(changes: dict[str, str], pattern: str, ballots: int = 1) -> Question:
     # With f = 1 the protocol needs four nodes to keep its promises.  Tests that only compare
     # verdicts have fewer, since a search without reductions would take too long with four.
     readings = with_changes(HARDENED, changes)
-    return Question(len(pattern), 1, readings, predictions=parse_patterns(pattern), ballots=ballots)
+    return Question(
+        len(pattern),
+        1,
+        readings,
+        predictions=parse_patterns(pattern),
+        ballots=ballots,
+        network="asynchronous",
+    )
 
 
 @pytest.mark.slow  # Runs a search.
@@ -111,7 +118,7 @@ def test_evidence_first_agrees_with_a_full_search_in_two_ballots(
 @pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("nodes", [4, *in_soak(7)])
 def test_by_the_proof_hardened_keeps_every_promise_in_any_number_of_ballots(nodes: int) -> None:
-    question = Question(nodes, (nodes - 1) // 3, HARDENED, byzantine=(0,))
+    question = Question(nodes, (nodes - 1) // 3, HARDENED, byzantine=(0,), samples=1)
     safety = tuple(entry for entry in question.properties if not entry.when_stuck)
     question = replace(question, properties=safety)
     found = answer(question)
@@ -124,7 +131,9 @@ def test_by_the_proof_hardened_keeps_every_promise_in_any_number_of_ballots(node
 @pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("network", ["rounds", "lossy"])
 def test_the_proof_for_asynchronous_messages_also_covers_rounds(network: str) -> None:
-    found = answer(Question(4, 1, HARDENED, network=network, losses=int(network == "lossy")))
+    found = answer(
+        Question(4, 1, HARDENED, network=network, losses=int(network == "lossy"), samples=1)
+    )
     assert {(result.verdict.value, result.engine) for result in found.results} == {
         ("holds", "proof")
     }
@@ -149,7 +158,7 @@ def test_the_proof_for_asynchronous_messages_also_covers_rounds(network: str) ->
     ids=lambda bounded: next(iter(bounded)),
 )
 def test_questions_that_the_proof_does_not_cover_are_explored(bounded: dict[str, object]) -> None:
-    question = Question(4, 1, HARDENED, byzantine=(0,))
+    question = Question(4, 1, HARDENED, byzantine=(0,), samples=1)
     assert covers(PROOF, question)
     assert not covers(PROOF, replace(question, **bounded))  # type: ignore[arg-type]
 
@@ -165,7 +174,7 @@ def test_a_proof_hides_no_wrong_outcome(monkeypatch: pytest.MonkeyPatch) -> None
             (Decided(sample, 25, view, DecisionRule.CONSENSUS),), rewards, view + 1
         )
 
-    question = Question(4, 1, HARDENED, properties=(property_named("decided-validity"),))
+    question = Question(4, 1, HARDENED, properties=(property_named("decided-validity"),), samples=1)
     assert covers(PROOF, question)
     for user in (evidence_engine, outcome_from_evidence):
         monkeypatch.setattr(user, "compute_outcome", wrong)
@@ -177,7 +186,7 @@ def test_a_proof_hides_no_wrong_outcome(monkeypatch: pytest.MonkeyPatch) -> None
 @pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("placement", [0, *in_soak(1, 2, 3)])
 def test_hardened_keeps_every_promise_in_one_ballot_whoever_is_faulty(placement: int) -> None:
-    found = answer(Question(4, 1, HARDENED, byzantine=(placement,), ballots=1, labels=3))
+    found = answer(Question(4, 1, HARDENED, byzantine=(placement,), ballots=1, labels=3, samples=1))
     assert {result.verdict.value for result in found.results} == {"holds"}
     assert found.instances == found.finished == 4**3  # Three labels, or no answer.
 

@@ -45,7 +45,7 @@ def test_a_decided_number_lies_between_honest_ones_whatever_one_node_says(
     With classes, the checker skips patterns that differ only by a renaming of labels.  Numbers
     cannot be renamed, because the median depends on their order.
     """
-    question = Question(nodes, 1, readings, network=network, properties=(RANGE,))
+    question = Question(nodes, 1, readings, network=network, properties=(RANGE,), samples=1)
     assert question.instances_count == len([*question.instances()]) == nodes * 2 ** (nodes - 1)
     assert verdict(question) == ("holds", None)
 
@@ -55,7 +55,9 @@ def test_a_liar_decides_alone_if_one_number_is_enough(monkeypatch) -> None:
     # This would take a proof for each set of readings; test_evidence.py has tests with it.
     monkeypatch.setattr(evidence_engine, "treats_samples_alone", lambda config: True)
     alone = replace(NUMBERS, support=1)
-    question = Question(2, 1, alone, predictions=parse_patterns("?B"), properties=(RANGE,))
+    question = Question(
+        2, 1, alone, predictions=parse_patterns("?B"), properties=(RANGE,), network="asynchronous"
+    )
     assert verdict(question) == ("violated", 4)
     assert verdict(replace(question, readings=NUMBERS)) == ("holds", None)
 

@@ -21,7 +21,7 @@ from tests.checker.helpers.edited_functions import edit
 
 
 def test_the_cases_are_all_patterns_of_labels_and_abstentions() -> None:
-    question = Question(4, 1, HARDENED, byzantine=(0,), abstentions=True)
+    question = Question(4, 1, HARDENED, byzantine=(0,), abstentions=True, samples=1)
     every = set(product((ABSTAINS, 0, 1), repeat=3))
     assert {instance.predicted[0][1:] for instance in question.instances()} == every
     assert {tuple(sorted(row[1:])) for row in question.sorted_patterns()} == {
@@ -34,7 +34,9 @@ def test_the_cases_are_all_patterns_of_labels_and_abstentions() -> None:
 )
 @pytest.mark.parametrize(("labels", "samples"), [(1, 1), (3, 1), (2, 2)])
 def test_the_cases_are_as_many_as_the_formulas_say(readings, labels: int, samples: int) -> None:
-    question = Question(3, 1, readings, labels=labels, samples=samples, abstentions=True)
+    question = Question(
+        3, 1, readings, labels=labels, samples=samples, abstentions=True, network="asynchronous"
+    )
     cases = [instance.predicted for instance in question.instances()]
     assert len(set(cases)) == len(cases) == question.instances_count
     assert len(set(question.sorted_patterns())) == question.sorted_patterns_count
@@ -43,7 +45,7 @@ def test_the_cases_are_as_many_as_the_formulas_say(readings, labels: int, sample
 
 @pytest.mark.parametrize("readings", [PAPER, HARDENED, SYNCHRONOUS])
 def test_nodes_abstain_in_random_runs_if_the_protocol_allows_it(readings) -> None:
-    question, random = Question(4, 1, readings, "rounds"), Random(0)
+    question, random = Question(4, 1, readings, "rounds", samples=1), Random(0)
     counts = {draw_instance(question, random).predicted[0].count(ABSTAINS) for _ in range(200)}
     assert counts == ({0} if readings == PAPER else {0, 1, 2, 3})
 
@@ -64,7 +66,7 @@ def test_an_edit_that_needs_an_honest_abstention_does_not_hold(has_runs, monkeyp
         monkeypatch.setattr(RandomRuns, "play", lambda *_: None)
         monkeypatch.setattr(edited_outcome, "draw_walks", lambda *_: ())
     asked = properties_named(["decided-validity"])
-    question = Question(3, 1, SYNCHRONOUS, "rounds", properties=asked)
+    question = Question(3, 1, SYNCHRONOUS, "rounds", properties=asked, samples=1)
     found = answer(question, Limits(shortest_work=0))
     (result,) = found.results
     assert result.verdict.value == "violated"

@@ -26,10 +26,11 @@ FORGED = Question(
     predictions=parse_patterns("?AAB"),
     views=1,
     properties=(property_named("decided-validity"),),
+    network="asynchronous",
 )
 """A question in which a faulty primary can make nodes decide a label that nobody predicted."""
 
-SWEPT = Question(3, 1, replace(PAPER, check_final="no"), views=1)
+SWEPT = Question(3, 1, replace(PAPER, check_final="no"), views=1, network="asynchronous", samples=1)
 """A question with six instances: one of three nodes is faulty, and the others predict AA or AB."""
 
 
@@ -167,7 +168,12 @@ def test_a_counterexample_that_does_not_replay_raises_an_internal_error(
 
 
 LARGE = Question(
-    25, 4, predictions=parse_patterns("????AAAAABBBBBCCCCCDDDDDE"), start_view=4, ballots=2
+    25,
+    4,
+    predictions=parse_patterns("????AAAAABBBBBCCCCCDDDDDE"),
+    start_view=4,
+    ballots=2,
+    network="asynchronous",
 )
 ENDLESS = {
     "a round of tens of thousands": Question(
@@ -201,7 +207,15 @@ def test_a_budget_of_time_ends_every_search(question: Question) -> None:
 def test_the_search_for_a_shorter_stuck_run_ends_with_its_allowance() -> None:
     """Each instance costs work, even if it is settled without a state."""
     entry = property_named("termination")
-    question = Question(4, 1, replace(PAPER, timeout="vote"), labels=3, properties=(entry,))
+    question = Question(
+        4,
+        1,
+        replace(PAPER, timeout="vote"),
+        labels=3,
+        properties=(entry,),
+        network="asynchronous",
+        samples=1,
+    )
     short, long = (answer(question, Limits(shortest_work=work)) for work in (20_000, 10**8))
     assert (short.results[0].shortest, long.results[0].shortest) == (False, True)
     assert short.states < long.states

@@ -33,7 +33,7 @@ from tests.checker.helpers.typed_lies import list_typed_lies
 )
 def test_a_liar_sends_every_kind_of_message(profile: str, kinds: tuple[type, ...]) -> None:
     network = "rounds" if profile == "synchronous" else "asynchronous"
-    question = Question(4, 1, PROFILES[profile], network, views=1, ballots=2)
+    question = Question(4, 1, PROFILES[profile], network, views=1, ballots=2, samples=1)
     instance = question.instance(parse_patterns("?AAB"))
     sent = {type(one.received.message) for one in byzantine_messages(instance)}
     assert sent == set(kinds)

@@ -176,7 +176,7 @@ def test_termination_by_name_has_the_verdict_of_the_default_check(names: list[st
 def test_only_termination_itself_moves_to_the_timely_network() -> None:
     (built_in,) = properties_named(["termination"])
     own = built_in._replace(name="own", violation=lambda records, predicted: None)
-    question = Question(4, 1, HARDENED, properties=(built_in, own))
+    question = Question(4, 1, HARDENED, properties=(built_in, own), samples=1)
     assert [question.assumes_timely(entry) for entry in question.properties] == [True, False]
     assert not asked("agreement").adds_termination
 
@@ -267,7 +267,7 @@ def test_beside_an_unsafe_edit_termination_gets_only_its_first_runs(monkeypatch)
     agreement, ending = properties_named(["agreement", "termination"])
     broken = agreement._replace(violation=lambda records, predicted: Violation("always", ()))
     monkeypatch.setattr(proof, "holding_by_counts", lambda *_: {})
-    question = Question(4, 1, HARDENED, properties=(broken, ending))
+    question = Question(4, 1, HARDENED, properties=(broken, ending), samples=1)
     assert [bool(result) for result in answer(question, LIMITS).results] == [False, True]
     refute_every_proof(monkeypatch)
     unsafe, result = answer(question, LIMITS).results

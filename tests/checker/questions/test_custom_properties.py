@@ -101,6 +101,7 @@ def test_a_property_of_three_nodes_sees_all_of_them() -> None:
         predictions=parse_patterns("?ABC"),
         views=1,
         properties=(three_labels,),
+        network="asynchronous",
     )
     assert answer(question).results[0].steps == 3
 
@@ -108,7 +109,9 @@ def test_a_property_of_three_nodes_sees_all_of_them() -> None:
 @pytest.mark.slow
 def test_a_property_that_names_a_label_is_checked_for_all_predictions() -> None:
     all_decide_b = never(lambda records, _: all(decided(one) == [1] for one in records.values()))
-    question = Question(3, 0, byzantine=(), views=1, properties=(all_decide_b,))
+    question = Question(
+        3, 0, byzantine=(), views=1, properties=(all_decide_b,), network="asynchronous", samples=1
+    )
     assert {instance.predicted[0] for instance in question.instances()} == {
         *product((0, 1), repeat=3)
     }
@@ -128,13 +131,15 @@ def test_no_proof_of_agreement_answers_for_a_custom_property(
         of_evidence=of_evidence,
     )
     patterns = parse_patterns("AA")
-    question = Question(2, 0, readings, network, predictions=patterns, properties=(one_is_ahead,))
+    question = Question(
+        2, 0, readings, network, predictions=patterns, properties=(one_is_ahead,), samples=1
+    )
     assert verdict(question) == "violated"
 
 
 @pytest.mark.slow
 def test_properties_of_the_same_name_do_not_share_results() -> None:
-    question = Question(4, 1, predictions=parse_patterns("AAA?"), views=1)
+    question = Question(4, 1, predictions=parse_patterns("AAA?"), views=1, network="asynchronous")
     harmless = never(lambda records, _: False, pairwise=True)
     somebody = never(lambda records, _: any(map(decided, records.values())), pairwise=True)
     assert verdict(replace(question, properties=(harmless,))) == "holds"
@@ -147,20 +152,32 @@ def test_a_declared_property_of_the_end_is_not_taken_for_termination() -> None:
     somebody = never(
         lambda records, _: any(map(decided, records.values())), when_stuck=True, pairwise=True
     )
-    question = Question(3, 0, predictions=parse_patterns("AAA"), properties=(somebody,))
+    question = Question(
+        3, 0, predictions=parse_patterns("AAA"), properties=(somebody,), network="asynchronous"
+    )
     assert verdict(question) == "violated"
 
 
 def test_only_a_declared_property_can_have_the_engine_composed() -> None:
     undeclared = property_named("agreement")._replace(pairwise=False)
     with pytest.raises(QuestionError, match="not declared pairwise"):
-        Question(4, 1, engine="composed", properties=(undeclared,))
+        Question(
+            4, 1, engine="composed", properties=(undeclared,), network="asynchronous", samples=1
+        )
 
 
 def test_a_random_run_shows_a_property_all_nodes() -> None:
     all_decide = never(lambda records, _: sum(len(one.history) for one in records.values()) == 4)
     patterns = parse_patterns("AAAA")
-    question = Question(4, 1, predictions=patterns, properties=(all_decide,), drawn=True)
+    question = Question(
+        4,
+        1,
+        predictions=patterns,
+        properties=(all_decide,),
+        drawn=True,
+        network="asynchronous",
+        samples=1,
+    )
     assert random_run(question, 0, 0).violated == {"mine"}
 
 
@@ -202,11 +219,15 @@ def test_a_true_property_of_undeclared_rewards_holds(workers: int) -> None:
     unpaid = never(
         lambda records, _: any(one.history and not one.rewards for one in records.values())
     )
-    question = Question(2, 0, byzantine=(), views=1, properties=(unpaid,))
+    question = Question(
+        2, 0, byzantine=(), views=1, properties=(unpaid,), network="asynchronous", samples=1
+    )
     assert answer(question, Limits(workers=workers)).verdict.value == "holds"
 
 
 @pytest.mark.slow  # Runs a search.
 def test_the_outcomes_of_evidence_show_undeclared_rewards() -> None:
     paid = never(lambda records, _: any(one.rewards for one in records.values()), pairwise=True)
-    assert verdict(Question(4, 1, HARDENED, byzantine=(), properties=(paid,))) == "violated"
+    assert (
+        verdict(Question(4, 1, HARDENED, byzantine=(), properties=(paid,), samples=1)) == "violated"
+    )

@@ -19,7 +19,12 @@ from poqi_core.readings import HARDENED, LITERAL
 pytestmark = pytest.mark.slow  # Runs a search.
 
 LIAR_DECIDES = Question(
-    4, 1, replace(HARDENED, support=1), properties=(property_named("decided-validity"),)
+    4,
+    1,
+    replace(HARDENED, support=1),
+    properties=(property_named("decided-validity"),),
+    network="asynchronous",
+    samples=1,
 )
 """A question in which a liar's label can be decided; too large for an exhaustive search."""
 
@@ -33,14 +38,16 @@ BOUNDED = replace(
 """A question in which a liar's label can be decided; small enough for an exhaustive search."""
 
 
-TWO_LIARS = Question(4, 1, HARDENED, byzantine=(0, 1), properties=(property_named("agreement"),))
+TWO_LIARS = Question(
+    4, 1, HARDENED, byzantine=(0, 1), properties=(property_named("agreement"),), samples=1
+)
 NO_LOCK = replace(TWO_LIARS, readings=replace(HARDENED, lock="none"), byzantine=None)
 FIRST = Limits(shortest_work=0)
 
 
 @pytest.mark.parametrize(
     "question",
-    [LIAR_DECIDES, TWO_LIARS, NO_LOCK, Question(4, 1, LITERAL, "rounds")],
+    [LIAR_DECIDES, TWO_LIARS, NO_LOCK, Question(4, 1, LITERAL, "rounds", samples=1)],
     ids=["one vote decides", "two liars", "no lock", "literal"],
 )
 def test_a_violation_is_found_before_any_state_is_searched(question: Question) -> None:

@@ -79,6 +79,14 @@ def test_every_engine_says_if_a_run_without_faults_decides_nothing(
     monkeypatch.setattr(evidence_engine, "treats_samples_alone", lambda config: True)
     # Two nodes never make up a quorum of three.
     readings = replace(PROFILES["hardened"], quorum="2f+1")
-    question = Question(2, 1, readings, properties=properties_named(["acceptance"]), engine=engine)
+    question = Question(
+        2,
+        1,
+        readings,
+        properties=properties_named(["acceptance"]),
+        engine=engine,
+        network="asynchronous",
+        samples=1,
+    )
     (result,) = answer(question).results
     assert (result.vacuous, result.reason) == (True, "a run without faults decides nothing")

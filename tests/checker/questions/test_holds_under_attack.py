@@ -41,7 +41,7 @@ def list_settings():
         if (profile, network) in only_in_soak:
             continue
         with suppress(ValueError):
-            Question(4, 1, PROFILES[profile], network, losses=int(network == "lossy"))
+            Question(4, 1, PROFILES[profile], network, losses=int(network == "lossy"), samples=1)
             yield profile, network
 
 

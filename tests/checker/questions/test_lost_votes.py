@@ -22,7 +22,13 @@ from poqi_core.runs.run import Run
 from tests.soaking import in_soak, seed_range
 
 QUESTION = Question(
-    5, 1, PROFILES["synchronous"], "lossy", losses=1, properties=properties_named(["agreement"])
+    5,
+    1,
+    PROFILES["synchronous"],
+    "lossy",
+    losses=1,
+    properties=properties_named(["agreement"]),
+    samples=1,
 )
 
 

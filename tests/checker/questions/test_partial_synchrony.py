@@ -40,7 +40,7 @@ from tests.checker.helpers.edited_functions import edit
 from tests.soaking import scaled
 
 TERMINATION = properties_named(["termination"])
-QUESTION = Question(4, 1, HARDENED, PARTIALLY_SYNCHRONOUS, properties=TERMINATION)
+QUESTION = Question(4, 1, HARDENED, PARTIALLY_SYNCHRONOUS, properties=TERMINATION, samples=1)
 DRAWN = replace(QUESTION, drawn=True)
 ZEROS = dict.fromkeys(range(4), 0)
 WITHOUT_LIARS = Run(DRAWN.config, PARTIALLY_SYNCHRONOUS, 0, tuple(ZEROS), (ZEROS,), ())
@@ -214,7 +214,7 @@ def test_a_bound_on_the_ballots_is_no_deadlock():
 
 def test_another_protocol_is_told_its_network():
     with pytest.raises(QuestionError, match="use network='rounds'"):
-        Question(4, 1, PAPER, PARTIALLY_SYNCHRONOUS)
+        Question(4, 1, PAPER, PARTIALLY_SYNCHRONOUS, samples=1)
 
 
 @pytest.mark.slow  # Replays runs.

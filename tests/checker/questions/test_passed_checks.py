@@ -75,7 +75,7 @@ def test_a_file_that_is_edited_after_its_import_gets_no_pass(tmp_path: Path) -> 
 
 def test_a_check_in_the_same_process_sees_a_replaced_rule() -> None:
     asked = properties_named(["evidence-agreement"])
-    question = Question(3, 1, SYNCHRONOUS, "rounds", properties=asked)
+    question = Question(3, 1, SYNCHRONOUS, "rounds", properties=asked, samples=1)
     assert answer(question).verdict.value == "holds"
     with pytest.MonkeyPatch.context() as patch:
         edit(patch, broadcast, "on_message", " | 1 << state.node", "")
@@ -92,5 +92,9 @@ def test_runs_are_played_once_for_built_in_properties_only(monkeypatch) -> None:
     own = agreement._replace(violation=lambda records, predicted: None)
     for entry, is_played in (agreement, True), (agreement, False), (own, True), (own, True):
         played.clear()
-        found = answer(Question(3, 0, views=1, predictions=((0, 0, 1),), properties=(entry,)))
+        found = answer(
+            Question(
+                3, 0, views=1, predictions=((0, 0, 1),), properties=(entry,), network="asynchronous"
+            )
+        )
         assert (bool(played), found.random_runs) == (is_played, 30)

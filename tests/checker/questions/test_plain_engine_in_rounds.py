@@ -186,7 +186,7 @@ def test_it_refutes_no_holds_under_drawn_readings(size: tuple[int, int, int]) ->
 
 @pytest.mark.parametrize("nodes", [3, *in_soak(4)])
 def test_it_confirms_the_papers_rules_in_all_views_of_one_sample(nodes: int) -> None:
-    assert compare_with_the_default(Question(nodes, 1, network="rounds"))["composed"]
+    assert compare_with_the_default(Question(nodes, 1, network="rounds", samples=1))["composed"]
 
 
 EDITS = (
@@ -205,7 +205,9 @@ def test_it_refutes_no_holds_of_drawn_edits() -> None:
         function, old, new = random.choice(EDITS)
         with pytest.MonkeyPatch.context() as patch:
             edit(patch, published, function, old, new.format(random.choice(CONDITIONS)))
-            confirmed += compare_with_the_default(Question(3, 1, network="rounds", views=2))
+            confirmed += compare_with_the_default(
+                Question(3, 1, network="rounds", views=2, samples=1)
+            )
     assert confirmed["composed"]
 
 

@@ -70,11 +70,13 @@ def test_the_instances_are_as_many_as_the_formula_says(
 ) -> None:
     if faults >= nodes:
         return
-    question = Question(nodes, faults, labels=labels, samples=samples)
+    question = Question(nodes, faults, labels=labels, samples=samples, network="asynchronous")
     swept = list(question.instances())
     assert len(set(swept)) == len(swept) == question.instances_count
     assert {instance.byzantine for instance in swept} == set(combinations(range(nodes), faults))
-    none = Question(nodes, faults, labels=labels, samples=samples, byzantine=())
+    none = Question(
+        nodes, faults, labels=labels, samples=samples, byzantine=(), network="asynchronous"
+    )
     assert len(list(none.instances())) == none.instances_count
 
 
@@ -85,12 +87,12 @@ def test_labels_are_renamed_in_all_samples_together_where_messages_name_no_sampl
     another.  For example, "AAB, then AAA" and "AAB, then BBB" are different instances, and the
     checker must cover both.
     """
-    published = Question(3, 0, samples=2, byzantine=())
+    published = Question(3, 0, samples=2, byzantine=(), network="asynchronous")
     swept = {instance.predicted for instance in published.instances()}
     assert {((0, 0, 1), (0, 0, 0)), ((0, 0, 1), (1, 1, 1))} <= swept
     assert len(swept) == published.instances_count == 2**6 // 2
     by_views = replace(PROFILES["hardened"], outcome="vote")
-    repaired = Question(3, 0, by_views, samples=2, byzantine=())
+    repaired = Question(3, 0, by_views, samples=2, byzantine=(), network="asynchronous")
     assert ((0, 0, 1), (1, 1, 1)) not in {instance.predicted for instance in repaired.instances()}
     assert repaired.instances_count == (2**3 // 2) ** 2
 
@@ -98,7 +100,14 @@ def test_labels_are_renamed_in_all_samples_together_where_messages_name_no_sampl
 def test_the_order_of_labels_is_swept_if_the_lowest_wins_a_tie() -> None:
     """If liars alone can support a label, they get the lowest one for themselves."""
     for support, labels in (("f+1", (0, 1)), (1, (1, 2))):
-        question = Question(4, 1, replace(PROFILES["hardened"], support=support), byzantine=(0,))
+        question = Question(
+            4,
+            1,
+            replace(PROFILES["hardened"], support=support),
+            byzantine=(0,),
+            network="asynchronous",
+            samples=1,
+        )
         swept = {instance.predicted[0][1:] for instance in question.instances()}
         assert swept == set(product(labels, repeat=3))
 
@@ -108,26 +117,33 @@ def test_four_nodes_one_faulty_two_labels_make_sixteen_instances() -> None:
 
     AAA comes last, because nodes that disagree are more likely to violate a property.
     """
-    question = Question(4, 1)
+    question = Question(4, 1, network="asynchronous", samples=1)
     patterns = tuple(instance.predicted[0] for instance in question.instances())
     assert patterns[:4] == parse_patterns("?AAB,?ABA,?ABB,?AAA")
     assert len(patterns) == len(set(patterns)) == comb(4, 1) * 4
 
 
 def test_the_primary_of_the_first_view_is_the_first_to_be_faulty() -> None:
-    assert Question(4, 1, start_view=6).placements == ((2,), (3,), (0,), (1,))
+    assert Question(4, 1, start_view=6, network="asynchronous", samples=1).placements == (
+        (2,),
+        (3,),
+        (0,),
+        (1,),
+    )
 
 
 def test_the_adversary_has_a_label_more_than_the_honest_nodes_use() -> None:
     for text, labels in ("?AAA", 2), ("?AAB", 3), ("?ABD", 5):
-        (instance,) = Question(4, 1, predictions=parse_patterns(text)).instances()
+        (instance,) = Question(
+            4, 1, predictions=parse_patterns(text), network="asynchronous"
+        ).instances()
         assert instance.labels == labels
 
 
 def test_a_sample_has_no_more_views_than_lead_to_a_conflict() -> None:
-    assert Question(4, 1).views_a_sample == 4
-    assert Question(4, 1, views=2).views_a_sample == 2
-    assert Question(4, 1, views=9).views_a_sample == 4
+    assert Question(4, 1, network="asynchronous", samples=1).views_a_sample == 4
+    assert Question(4, 1, views=2, network="asynchronous", samples=1).views_a_sample == 2
+    assert Question(4, 1, views=9, network="asynchronous", samples=1).views_a_sample == 4
 
 
 @pytest.mark.slow  # Tries many drawn inputs.
@@ -186,24 +202,27 @@ def test_contradicting_options_are_refused_with_a_remedy(options: str, message: 
 
 def test_no_view_comes_before_view_0() -> None:
     with pytest.raises(ValueError, match=r"^start view must be at least 0, not -1$"):
-        Question(4, 1, start_view=-1)
+        Question(4, 1, start_view=-1, network="asynchronous", samples=1)
 
 
 @pytest.mark.parametrize(("nodes", "faults"), [(0, 0), (4, 4), (4, -1)])
 def test_nodes_and_faults_must_make_a_configuration(nodes: int, faults: int) -> None:
     with pytest.raises(ConfigError):
-        Question(nodes, faults)
+        Question(nodes, faults, network="asynchronous", samples=1)
 
 
 def test_a_question_that_spans_too_many_views_is_refused_before_it_fills_the_memory() -> None:
     many = with_changes(PAPER, {"conflict_after": "1000000"})
     line = refusal("-n 4 -f 1 --reading conflict_after=1000000")
     assert "spans 1000000 views, more than 1000; lower --views or --samples" in line
-    assert Question(4, 1, readings=many, views=3).views_a_sample == 3
+    assert (
+        Question(4, 1, readings=many, views=3, network="asynchronous", samples=1).views_a_sample
+        == 3
+    )
 
 
 def test_without_a_fault_no_node_is_faulty() -> None:
-    assert Question(4, 1, fault=NONE).placements == ((),)
+    assert Question(4, 1, fault=NONE, network="asynchronous", samples=1).placements == ((),)
 
 
 @pytest.mark.parametrize(

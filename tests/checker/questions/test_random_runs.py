@@ -151,7 +151,7 @@ def test_everything_that_a_fault_and_a_network_can_do_occurs(network: str) -> No
     for fault in FAULTS.values():
         try:
             question = Question(
-                4, 1, readings, network=network, fault=fault, losses=losses, drawn=True
+                4, 1, readings, network=network, fault=fault, losses=losses, drawn=True, samples=1
             )
         except QuestionError:
             continue
@@ -225,7 +225,7 @@ def test_the_report_does_not_depend_on_the_number_of_workers(
 @pytest.mark.parametrize("network", ["lossy", *in_soak("asynchronous")])
 def test_a_hundred_nodes(network: str) -> None:
     losses = 50 if network == "lossy" else 0
-    question = Question(100, 33, network=network, losses=losses, drawn=True)
+    question = Question(100, 33, network=network, losses=losses, drawn=True, samples=1)
     drawn = [random_run(question, 1, number).run for number in range(3, 5)]
     assert {len(run.honest) for run in drawn} == {67}
     assert max(len(run.deliveries) for run in drawn) > 1_000

@@ -44,13 +44,14 @@ SMALL = Question(
     fault=SILENCE,
     views=1,
     properties=properties_named(["agreement", "integrity"]),
+    samples=1,
 )
 """Six cases, each of which takes milliseconds."""
 
 STUCK = replace(SMALL, network="asynchronous", properties=properties_named(["termination"]))
 """Each case has a violation, and the later ones are searched for a shorter run."""
 
-BY_VIEWS = Question(3, 1, engine="composed", views=1)
+BY_VIEWS = Question(3, 1, engine="composed", views=1, network="asynchronous", samples=1)
 
 
 @pytest.fixture
@@ -161,8 +162,8 @@ def test_drawn_questions_that_are_stopped_at_drawn_cases(seed, searches, tmp_pat
         (replace(SMALL, fault=CRASH, properties=()), None),
         (replace(SMALL, properties=properties_named(["agreement"])), "STATE_SETS"),
         (replace(SMALL, abstract=("rewards",), properties=STUCK.properties), "STATE_SETS"),
-        (Question(2, 1, HARDENED, "rounds", ballots=1, fault=SILENCE), None),
-        (Question(2, 1, PROFILES["synchronous"], "rounds", adversary_evidence=1), None),
+        (Question(2, 1, HARDENED, "rounds", ballots=1, fault=SILENCE, samples=1), None),
+        (Question(2, 1, PROFILES["synchronous"], "rounds", adversary_evidence=1, samples=1), None),
     ],
 )
 def test_a_saved_result_comes_back_with_all_its_fields(question, method, tmp_path) -> None:
@@ -262,7 +263,9 @@ def test_the_ordered_search_is_resumed_group_by_group(name, monkeypatch, tmp_pat
     from poqi_checker.poqi_protocol.planner.common_order import by_ordered_search
     from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 
-    question = Question(3, 1, network="ordered", views=1, properties=properties_named([name]))
+    question = Question(
+        3, 1, network="ordered", views=1, properties=properties_named([name]), samples=1
+    )
 
     def search(**limits):
         found = PartialAnswer(question, Limits(**limits), None, time.monotonic())
@@ -417,8 +420,10 @@ def test_another_build_or_python_starts_the_check_again(monkeypatch, tmp_path) -
 
 
 def test_a_refusal_says_that_ray_chooses_an_engine(tmp_path) -> None:
-    CaseFolder(tmp_path, Question(3, 1), pytest.fail)
-    assert "ray chooses fast" in refusal(Question(3, 1, engine="fast"), tmp_path)
+    CaseFolder(tmp_path, Question(3, 1, network="asynchronous", samples=1), pytest.fail)
+    assert "ray chooses fast" in refusal(
+        Question(3, 1, engine="fast", network="asynchronous", samples=1), tmp_path
+    )
 
 
 @pytest.mark.slow

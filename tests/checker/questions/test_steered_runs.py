@@ -21,7 +21,7 @@ from poqi_core.readings import HARDENED, PROFILES
 from poqi_core.runs.faults_and_networks import NONE
 from poqi_core.runs.possible_events import Execution
 
-FOUR = Question(4, 1, HARDENED, properties=properties_named(["agreement"]), drawn=True)
+FOUR = Question(4, 1, HARDENED, properties=properties_named(["agreement"]), drawn=True, samples=1)
 
 
 def time_out_in(ballot: int) -> ForbiddenStep:
@@ -79,11 +79,11 @@ def test_no_aim_without_a_step_that_runs_can_reach() -> None:
     "question",
     [
         Question(4, 1, HARDENED, samples=2),
-        Question(4, 1, HARDENED, ballots=2, adversary_evidence=3),
-        Question(4, 1, HARDENED, network="rounds", adversary_labels=1),
-        Question(4, 1, HARDENED, fault=NONE),
-        Question(2, 0, HARDENED),
-        Question(7, 2, HARDENED),
+        Question(4, 1, HARDENED, ballots=2, adversary_evidence=3, samples=1),
+        Question(4, 1, HARDENED, network="rounds", adversary_labels=1, samples=1),
+        Question(4, 1, HARDENED, fault=NONE, samples=1),
+        Question(2, 0, HARDENED, samples=1),
+        Question(7, 2, HARDENED, samples=1),
         Question(3, 1, PROFILES["synchronous"], network="rounds", samples=2),
     ],
 )

@@ -101,7 +101,9 @@ class TestBounds:
         """By default, it is checked within few lies in rounds, or else under partial synchrony."""
         asked = {
             (network, most): TERMINATION
-            in Question(4, 1, HARDENED, network=network, adversary_evidence=most).properties
+            in Question(
+                4, 1, HARDENED, network=network, adversary_evidence=most, samples=1
+            ).properties
             for network in NETWORKS
             for most in (1, None)
         }
@@ -109,7 +111,7 @@ class TestBounds:
             ("rounds", 1),
             ("asynchronous", None),
         }
-        assert Question(4, 1, HARDENED).assumes_timely(TERMINATION)
+        assert Question(4, 1, HARDENED, samples=1).assumes_timely(TERMINATION)
         result = ask("AAA", "asynchronous", HARDENED, faults=0)
         assert (result.verdict.value, result.beyond) == ("undetermined", True)
 

@@ -359,7 +359,7 @@ def test_each_part_of_the_rules_counts(module, name, build, monkeypatch) -> None
 @pytest.mark.slow
 @pytest.mark.parametrize("profile", ["hardened", "synchronous"])
 def test_an_edit_of_the_published_protocol_leaves_the_others_alone(profile, monkeypatch) -> None:
-    question = Question(3, 1, PROFILES[profile], "rounds")
+    question = Question(3, 1, PROFILES[profile], "rounds", samples=1)
     before = identify_check(question)
     edit(monkeypatch, published, "_count_commit", LINE, LINE * 2)
     assert identify_check(question) == before

@@ -107,6 +107,7 @@ def test_in_a_conflict_the_core_decides_what_a_faulty_node_has_proposed() -> Non
         samples=2,
         predictions=parse_patterns("?ABC,?AAA"),
         properties=(property_named("decided-validity"),),
+        network="asynchronous",
     )
     result = answer(question, Limits(shortest_work=0)).results[0]
     assert result.verdict.value == "violated"

@@ -58,18 +58,18 @@ def other_readings():
 @pytest.mark.parametrize(
     "question",
     [
-        Question(4, 1),
-        Question(5, 1),
-        Question(4, 1, EXPERIMENTS),
-        Question(4, 1, byzantine=(1, 2), views=2),
-        Question(4, 1, byzantine=(), labels=3),
-        Question(4, 1, adversary_labels=1, start_view=2),
+        Question(4, 1, network="asynchronous", samples=1),
+        Question(5, 1, network="asynchronous", samples=1),
+        Question(4, 1, EXPERIMENTS, network="asynchronous", samples=1),
+        Question(4, 1, byzantine=(1, 2), views=2, network="asynchronous", samples=1),
+        Question(4, 1, byzantine=(), labels=3, network="asynchronous", samples=1),
+        Question(4, 1, adversary_labels=1, start_view=2, network="asynchronous", samples=1),
         *(
-            Question(nodes, faults, readings)
+            Question(nodes, faults, readings, network="asynchronous", samples=1)
             for readings in (PAPER, *other_readings())
             for nodes, faults in ((3, 1), *in_soak((2, 1), (4, 1), (5, 1), (5, 2), (6, 1)))
         ),
-        *in_soak(Question(7, 2)),
+        *in_soak(Question(7, 2, network="asynchronous", samples=1)),
     ],
 )
 def test_single_views_settle_only_what_holds_in_each_case(question: Question) -> None:
@@ -81,8 +81,12 @@ def test_single_views_settle_only_what_holds_in_each_case(question: Question) ->
 
 def test_single_views_settle_agreement_only_if_quorums_meet() -> None:
     asked = properties_named(["agreement", "decided-validity"])
-    assert set(by_single_views(Question(4, 1, properties=asked))) == {one.name for one in asked}
-    assert set(by_single_views(Question(5, 1, properties=asked))) == {"decided-validity"}
+    assert set(
+        by_single_views(Question(4, 1, properties=asked, network="asynchronous", samples=1))
+    ) == {one.name for one in asked}
+    assert set(
+        by_single_views(Question(5, 1, properties=asked, network="asynchronous", samples=1))
+    ) == {"decided-validity"}
 
 
 @pytest.mark.slow  # Runs a search.
@@ -100,7 +104,9 @@ def test_single_views_settle_agreement_only_if_quorums_meet() -> None:
     ids=["a conflict decides the own label", "one node is hasty", "later views are hasty"],
 )
 def test_single_views_step_aside_if_an_edit_breaks_their_premise(change, monkeypatch) -> None:
-    question = Question(4, 1, properties=properties_named(["agreement"]))
+    question = Question(
+        4, 1, properties=properties_named(["agreement"]), network="asynchronous", samples=1
+    )
     edit(monkeypatch, published, *change)
     assert not by_single_views(question)
     assert answer(question, Limits(shortest_work=0)).verdict is Verdict.VIOLATED
@@ -189,7 +195,7 @@ def test_a_question_is_refused_only_for_cases_that_it_would_have_to_search(monke
     monkeypatch.setattr("poqi_checker.poqi_protocol.planner.directed.run_of", lambda *_: None)
     monkeypatch.setattr("poqi_checker.poqi_protocol.planner.searches.MOST_INSTANCES", 10)
     asked = properties_named(["integrity", "total-order-strict"])
-    question = Question(3, 1, byzantine=(), samples=2, properties=asked)
+    question = Question(3, 1, byzantine=(), samples=2, properties=asked, network="asynchronous")
     found = answer(question)
     assert [result.verdict.value for result in found.results] == ["holds", "undetermined"]
     assert found.exhausted is Resource.CASES

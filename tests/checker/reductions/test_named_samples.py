@@ -32,6 +32,7 @@ def test_composed_views_keep_the_samples_apart(patterns: str, violated: set[str]
         samples=2,
         predictions=parse_patterns(patterns),
         properties=properties,
+        network="asynchronous",
     )
     composed, plain = (
         {
@@ -58,5 +59,7 @@ def test_total_order_needs_names_and_quorums_that_share_an_honest_node(
     nodes: int, readings, is_settled: bool
 ) -> None:
     properties = (property_named("total-order"),)
-    question = Question(nodes, 1, readings, samples=2, properties=properties)
+    question = Question(
+        nodes, 1, readings, samples=2, properties=properties, network="asynchronous"
+    )
     assert bool(holding_in_all_cases(question)) == is_settled

@@ -84,7 +84,11 @@ def test_liars_decide_nothing_for_honest_nodes_that_disagree() -> None:
 @pytest.mark.slow  # Runs a search.
 def test_three_samples_and_seven_nodes_need_no_search_of_all_nodes() -> None:
     for nodes, faults, samples in (4, 1, 3), *in_soak((7, 2, 2)):
-        found = answer(Question(nodes, faults, samples=samples, properties=(INTEGRITY,)))
+        found = answer(
+            Question(
+                nodes, faults, samples=samples, properties=(INTEGRITY,), network="asynchronous"
+            )
+        )
         (result,) = found.results
         assert (result.verdict.value, result.vacuous, found.is_at_once) == ("holds", False, True)
 

@@ -84,7 +84,7 @@ def test_each_condition_lets_single_views_step_aside(options, expected, obstacle
 def test_one_node_shows_an_edit_that_ends_a_sample_out_of_turn(change, monkeypatch) -> None:
     edit(monkeypatch, published, *change)
     notice_edits()
-    instance = Question(3, 1, samples=2).instance(parse_patterns("AAA,AAA"))
+    instance = Question(3, 1, samples=2, network="asynchronous").instance(parse_patterns("AAA,AAA"))
     assert decides_in_order((instance, (0, 1, 2))) is None
 
 
@@ -94,7 +94,7 @@ def test_a_conflict_is_avoided_only_if_no_order_of_the_primaries_has_one(after) 
     readings = replace(PAPER, conflict_after=after)
     protocol = PublishedProtocol(4, 1, readings)
     for row in parse_patterns("AAAA,AAAB,AABB,?AAA,?AAB"):
-        instance = Question(4, 1, readings).instance((row,))
+        instance = Question(4, 1, readings, network="asynchronous", samples=1).instance((row,))
         has_conflict = any(protocol.worst_case(order).conflict for order in {*permutations(row)})
         assert avoids_conflict(instance) != has_conflict
         assert keeps_in_step(instance) == (row != (None, 0, 0, 1))

@@ -82,6 +82,7 @@ def test_each_engine_finds_a_violation_that_needs_own_votes(engine: str) -> None
         views=1,
         adversary_labels=2,
         properties=properties_named(["agreement"]),
+        network="asynchronous",
     )
     (found,), (plain,) = (
         answer(replace(question, engine=one), Limits(shortest_work=10**9)).results
@@ -118,5 +119,7 @@ def test_views_are_not_composed_if_an_edit_treats_own_votes_apart(
 @pytest.mark.parametrize("network", ["asynchronous", "rounds", "lossy"])
 def test_a_single_node_decides_unless_its_own_commit_is_lost(network: str) -> None:
     asked = properties_named(["termination"])
-    question = Question(1, 0, RETURNED, network, losses=int(network == "lossy"), properties=asked)
+    question = Question(
+        1, 0, RETURNED, network, losses=int(network == "lossy"), properties=asked, samples=1
+    )
     assert answer(question).verdict.value == ("violated" if network == "lossy" else "holds")

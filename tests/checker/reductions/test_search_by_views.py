@@ -28,7 +28,9 @@ UNSAFE = {"view-consistency", "reward-consistency", "termination"}
 
 def composed(nodes: int, faults: int, pattern: str | None = None) -> Question:
     predictions = None if pattern is None else parse_patterns(pattern)
-    return Question(nodes, faults, engine="composed", predictions=predictions)
+    return Question(
+        nodes, faults, engine="composed", predictions=predictions, network="asynchronous", samples=1
+    )
 
 
 @pytest.mark.slow  # Runs a search.
@@ -68,7 +70,14 @@ def test_large_systems_are_exhausted_up_to_a_conflict(
 def test_agreement_breaks(nodes: int, patterns: str) -> None:
     predictions = parse_patterns(patterns)
     samples = len(predictions)
-    question = Question(nodes, 1, engine="composed", predictions=predictions, samples=samples)
+    question = Question(
+        nodes,
+        1,
+        engine="composed",
+        predictions=predictions,
+        samples=samples,
+        network="asynchronous",
+    )
     answered = answer(question)
     verdicts = {result.name: result.verdict.value for result in answered.results}
     assert verdicts["agreement"] == "violated"
@@ -91,7 +100,9 @@ def test_a_shortest_run_replaces_the_run_of_composed_views() -> None:
 
 @pytest.mark.slow  # Runs a search.
 def test_shortest_runs_are_only_searched_in_instances_that_can_have_them() -> None:
-    question = Question(4, 1, properties=(property_named("view-consistency"),))
+    question = Question(
+        4, 1, properties=(property_named("view-consistency"),), network="asynchronous", samples=1
+    )
     found = answer(question)
     (result,) = found.results
     assert (result.steps, result.predictions, result.byzantine) == (14, ("A?AB",), (1,))

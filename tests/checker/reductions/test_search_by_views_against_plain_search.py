@@ -225,7 +225,9 @@ def test_two_samples_show_what_the_unreduced_engine_sees() -> None:
 
 def test_the_search_goes_as_the_example_in_several_samples_says() -> None:
     alike = ((None, 0, 0), (None, 0, 0))
-    (instance,) = Question(3, 1, PAPER, predictions=alike, samples=2).instances()
+    (instance,) = Question(
+        3, 1, PAPER, predictions=alike, samples=2, network="asynchronous"
+    ).instances()
     search = SeveralSamplesViews(engine_for(instance).explored_views, instance).watching((1, 2))
     steps = [
         (len(search.stages(state)), [len(record.history) for record in search.records(state)])
@@ -265,7 +267,9 @@ def test_all_that_two_nodes_can_do_is_found_without_records_of_the_others(
             for _ in range(samples)
         )
         readings = replace(PAPER, conflict_after=random.choice(("N", 1, 2)) if samples > 2 else "N")
-        question = Question(nodes, 1, readings, predictions=patterns, samples=samples)
+        question = Question(
+            nodes, 1, readings, predictions=patterns, samples=samples, network="asynchronous"
+        )
         (instance,) = question.instances()
         views = SeveralSamplesViews(engine_for(instance).explored_views, instance)
         whole = views.watching(instance.honest)

@@ -19,7 +19,9 @@ from tests.soaking import scaled
 
 AGREEMENT = (property_named("agreement"),)
 
-PUBLISHED = Question(4, 0, PAPER, byzantine=(0,), views=1, properties=AGREEMENT)
+PUBLISHED = Question(
+    4, 0, PAPER, byzantine=(0,), views=1, properties=AGREEMENT, network="asynchronous", samples=1
+)
 TWO_SAMPLES = replace(PUBLISHED, nodes=3, samples=2)
 REPAIRED = Question(
     3,
@@ -29,6 +31,8 @@ REPAIRED = Question(
     ballots=1,
     adversary_evidence=2,
     properties=AGREEMENT,
+    network="asynchronous",
+    samples=1,
 )
 BROADCAST = Question(
     3,
@@ -38,6 +42,7 @@ BROADCAST = Question(
     byzantine=(0,),
     adversary_evidence=1,
     properties=(property_named("evidence-agreement"),),
+    samples=1,
 )
 QUESTIONS = {
     "any label": PUBLISHED,
@@ -79,7 +84,16 @@ def test_a_sweep_finds_the_same_as_checking_every_pattern(name: str) -> None:
 
 @pytest.mark.slow  # Runs a search.
 def test_a_sweep_from_one_start_view_covers_every_other() -> None:
-    question = Question(4, 1, PAPER, labels=2, adversary_labels=1, engine="composed")
+    question = Question(
+        4,
+        1,
+        PAPER,
+        labels=2,
+        adversary_labels=1,
+        engine="composed",
+        network="asynchronous",
+        samples=1,
+    )
     expected = shortest(question)
     for view in range(1, question.nodes):
         assert shortest(replace(question, start_view=view)) == expected

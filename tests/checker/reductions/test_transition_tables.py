@@ -121,6 +121,7 @@ def test_a_search_without_tables_counts_the_same_states_and_steps(
         predictions=predictions,
         samples=len(predictions),
         views=views,
+        network="asynchronous",
     )
     (instance,) = question.instances()
     network = Interleavings(Tables(PoqiSystem(instance)), RecordObserver(instance, [NEVER]))

@@ -229,7 +229,9 @@ def test_an_edited_paper_gets_estimates(monkeypatch):
 def test_an_edited_paper_holds_only_where_its_premises_are_tested(most_nodes, verdict, monkeypatch):
     edited(monkeypatch, EDITS_PAPER)
     monkeypatch.setattr(conclusion, "MOST_NODES", most_nodes)
-    question = Question(4, 1, PAPER, samples=2, properties=properties_named(["integrity"]))
+    question = Question(
+        4, 1, PAPER, samples=2, properties=properties_named(["integrity"]), network="asynchronous"
+    )
     assert answer(question).results[0].verdict.value == verdict
 
 

@@ -6,6 +6,7 @@ import shlex
 from dataclasses import replace
 
 import pytest
+from poqi_checker.poqi_protocol.planner.second_sample import try_second_sample
 
 from poqi.checking import default_check, question_report, search
 from poqi.checking.follow_ups import find_follow_ups
@@ -13,7 +14,6 @@ from poqi.main import main
 from poqi_checker.budget import STOP_REASONS, Limits, Resource
 from poqi_checker.instance import MOST_LABELS, parse_patterns
 from poqi_checker.poqi_protocol.planner.effort import Effort
-from poqi_checker.poqi_protocol.planner.second_sample import try_second_sample
 from poqi_checker.poqi_protocol.results.deciding_bounds import deciding_bounds
 from poqi_checker.poqi_protocol.results.verdicts import (
     CheckMethod,
@@ -27,7 +27,9 @@ from poqi_core.properties import property_named
 from poqi_core.readings import HARDENED, SYNCHRONOUS, Readings
 from poqi_core.runs.faults_and_networks import NONE
 
-AGREEMENT = Question(4, 1, properties=properties_named(["agreement"]))
+AGREEMENT = Question(
+    4, 1, properties=properties_named(["agreement"]), network="asynchronous", samples=1
+)
 SEARCHED = PropertyResult("agreement", Verdict.HOLDS, method=CheckMethod.COMPOSED)
 
 
@@ -78,7 +80,9 @@ def test_the_line_names_samples_and_labels_and_each_has_a_command(changes, metho
 def test_the_labels_are_named_where_the_outcome_has_no_proof(
     method, outcome, entry, bounds
 ) -> None:
-    question = Question(4, 1, replace(SYNCHRONOUS, outcome=outcome), "rounds", properties=(entry,))
+    question = Question(
+        4, 1, replace(SYNCHRONOUS, outcome=outcome), "rounds", properties=(entry,), samples=1
+    )
     result = PropertyResult(entry.name, Verdict.HOLDS, method=method)
     assert deciding_bounds(question, result) == bounds
     changes = [check.change for check in find_follow_ups("synchronous", question, result)]

@@ -7,11 +7,11 @@ import shlex
 from dataclasses import replace
 
 import pytest
+from poqi.checking.paper_question import question_of_the_paper
 
 import poqi
 import poqi_traces
 from poqi.checking import default_check
-from poqi.checking.paper_question import question_of_the_paper
 from poqi.checking.requests import CheckRequest
 from poqi.command_line.dispatch import arguments_of
 from poqi.main import main
@@ -205,7 +205,9 @@ def test_a_verdict_has_the_same_words_everywhere(capsys) -> None:
     assert [row["summary"] for row in rows] == summaries
     assert "1 sample, 1 view, predictions ?AAB" in result._repr_html_()
     asked = properties_named([names])
-    question = Question(4, 1, predictions=parse_patterns("?AAB"), views=1, properties=asked)
+    question = Question(
+        4, 1, predictions=parse_patterns("?AAB"), views=1, properties=asked, network="asynchronous"
+    )
     assert repr(answer(question)).split()[1:] == repr(result).split()[1:]
     assert repr(result) == (
         f"<CheckResult violated: termination; {summaries[0]}: agreement; vacuous: integrity>"

@@ -21,9 +21,12 @@ def test_the_largest_number_is_taken_and_the_next_is_refused() -> None:
 
 
 def test_liars_in_a_search_have_at_most_100_000_labels() -> None:
-    assert Question(4, 1, adversary_labels=100_000).adversary_labels == 100_000
+    assert (
+        Question(4, 1, adversary_labels=100_000, network="asynchronous", samples=1).adversary_labels
+        == 100_000
+    )
     with pytest.raises(QuestionError, match="at most 100,000 in a search"):
-        Question(4, 1, adversary_labels=100_001)
+        Question(4, 1, adversary_labels=100_001, network="asynchronous", samples=1)
 
 
 @pytest.mark.slow_after_first

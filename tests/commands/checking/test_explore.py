@@ -74,7 +74,9 @@ def test_a_choice_leads_to_the_step_that_its_text_describes(network: str, profil
 def test_every_honest_step_is_offered_and_no_forged_name(predictions: str, profile: str) -> None:
     """The explorer lists steps as the checker does; the core lists the honest ones by itself."""
     patterns = parse_patterns(predictions)
-    question = Question(4, 1, PROFILES[profile], predictions=patterns, samples=len(patterns))
+    question = Question(
+        4, 1, PROFILES[profile], predictions=patterns, samples=len(patterns), network="asynchronous"
+    )
     run, chance = ScenarioRun(scenario_of_question(question, profile)), random.Random(3)
     while run.length < 24 and (offered := list(run.next_steps())):
         lies = {

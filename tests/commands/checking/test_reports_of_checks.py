@@ -7,11 +7,11 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from poqi.checking.default_report import DefaultReport
 
 import poqi_traces
 from poqi.checking import question_report
 from poqi.checking.custom_report import CustomSimulationReport
-from poqi.checking.default_report import DefaultReport
 from poqi.checking.question_report import QuestionReport, build_report
 from poqi.checking.report import print_report
 from poqi.checking.scope import Scope
@@ -35,7 +35,9 @@ def made_up(
 ) -> QuestionReport:
     """Return a report with ``verdicts`` such as ``agreement=holds integrity=vacuous``."""
     by_name = dict(pair.split("=") for pair in verdicts.split())
-    question = Question(4, 1, samples=samples, properties=properties_named(by_name))
+    question = Question(
+        4, 1, samples=samples, properties=properties_named(by_name), network="asynchronous"
+    )
     results = tuple(
         PropertyResult(name, Verdict.HOLDS, vacuous=True, reason="too few", needs_samples=True)
         if verdict == "vacuous"

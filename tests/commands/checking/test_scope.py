@@ -28,7 +28,7 @@ def answered(*methods: str, nodes: int = 4, **fields):
     """Return the scope of an answer on agreement and termination by these ``methods``."""
     names = ["agreement", "termination"][: len(methods)]
     network = "partially-synchronous" if methods[1:] else "asynchronous"
-    question = Question(nodes, 1, HARDENED, network, properties=properties_named(names))
+    question = Question(nodes, 1, HARDENED, network, properties=properties_named(names), samples=1)
     verdicts = {"": Verdict.UNDETERMINED, "RANDOM_RUN": Verdict.VIOLATED}
     results = tuple(
         PropertyResult(
@@ -137,7 +137,9 @@ def test_the_scope_begins_with_how_far_the_search_got(method, stop, extent) -> N
 
 
 def test_the_scope_of_a_broadcast_names_its_rounds_and_no_views() -> None:
-    asked = Scope("synchronous", Question(5, 2, PROFILES["synchronous"], network="rounds"))
+    asked = Scope(
+        "synchronous", Question(5, 2, PROFILES["synchronous"], network="rounds", samples=1)
+    )
     assert dict(scope_text.list_runs(asked))["bounds"] == "1 sample, 3 rounds per sample"
     assert scope_text.describe_runs(asked).endswith(", 3 rounds a sample")
 
@@ -160,7 +162,9 @@ def argued_in_words(asked: Scope) -> str:
 )
 def test_a_holds_by_z3_names_its_argument_in_words(profile, method, argument) -> None:
     found = answered(method)
-    question = Question(4, 1, PROFILES[profile], "rounds", properties=found.question.properties)
+    question = Question(
+        4, 1, PROFILES[profile], "rounds", properties=found.question.properties, samples=1
+    )
     row = argued_in_words(Scope(profile, question, found.answer))
     assert row.startswith("argued in words, not by z3: ")
     assert argument in row

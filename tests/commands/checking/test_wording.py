@@ -42,7 +42,9 @@ def no_proof(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def holding(nodes: int, methods: dict[str, CheckMethod], network: str = "asynchronous"):
     """Return a question about ``hardened``, and the answer that these methods find it to hold."""
-    question = Question(nodes, 1, HARDENED, network, properties=properties_named(methods))
+    question = Question(
+        nodes, 1, HARDENED, network, properties=properties_named(methods), samples=1
+    )
     results = (PropertyResult(name, Verdict.HOLDS, method=how) for name, how in methods.items())
     answer = replace(unanswered(question, None), results=tuple(results))
     return question, with_deciding_bounds(question, answer)
@@ -86,14 +88,16 @@ def test_only_a_search_is_bounded_by_its_ballots() -> None:
     ],
 )
 def test_undetermined_says_why(stop, fields, why: str) -> None:
-    question = Question(4, 1)
+    question = Question(4, 1, network="asynchronous", samples=1)
     result = PropertyResult("agreement", Verdict.UNDETERMINED, **fields)
     wording = build_verdict(question, unanswered(question, stop), result)
     assert wording.describe().startswith(f"undetermined ({why}")
 
 
 def test_an_assumption_needs_no_bound_but_another_reason_keeps_it() -> None:
-    question = Question(4, 1, properties=properties_named(["validity,agreement"]))
+    question = Question(
+        4, 1, properties=properties_named(["validity,agreement"]), network="asynchronous", samples=1
+    )
     results = (
         PropertyResult("validity", Verdict.HOLDS, method=CheckMethod.ASSUMED, reason="assumed"),
         PropertyResult("agreement", Verdict.HOLDS, reason="perhaps vacuously"),
@@ -270,7 +274,10 @@ def test_a_holds_is_a_caveat_only_with_a_reason() -> None:
     assert text.partition("\n\nproperty ")[0] == "agreement: holds (assumed)"
 
 
-RUN = replace(next(Question(4, 1).instances()).run("asynchronous", ()), deliveries=(None,) * 3)
+RUN = replace(
+    next(Question(4, 1, network="asynchronous", samples=1).instances()).run("asynchronous", ()),
+    deliveries=(None,) * 3,
+)
 SEARCHED = {"method": CheckMethod.FULL, "states": 1200}
 EMPTY = {"vacuous": True, "reason": "one label; add another"}
 
@@ -306,7 +313,7 @@ EMPTY = {"vacuous": True, "reason": "one label; add another"}
     ],
 )
 def test_a_row_has_the_method_the_states_and_the_case(result, row, words: str) -> None:
-    question = Question(4, 1)
+    question = Question(4, 1, network="asynchronous", samples=1)
     verdict = build_verdict(question, unanswered(question, None), result)
     _, word, details, reason, *_ = verdict.as_row()
     assert ((word, list(details), reason), verdict.describe()) == (row, words)
@@ -314,7 +321,7 @@ def test_a_row_has_the_method_the_states_and_the_case(result, row, words: str) -
 
 
 def test_a_property_that_is_not_checked_says_why() -> None:
-    question = Question(4, 1)
+    question = Question(4, 1, network="asynchronous", samples=1)
     answer = unanswered(question, Resource.CASES)
     verdict = replace(build_verdict(question, answer, answer.results[0]), is_unchecked=True)
     assert replace(verdict, obstacle="too large").describe() == "not checked: too large"
@@ -322,7 +329,7 @@ def test_a_property_that_is_not_checked_says_why() -> None:
 
 
 def test_rules_outside_the_proof_are_not_blamed_on_a_limit() -> None:
-    question = Question(4, 1, HARDENED, properties=properties_named(["agreement"]))
+    question = Question(4, 1, HARDENED, properties=properties_named(["agreement"]), samples=1)
     answer = replace(unanswered(question, Resource.SECONDS), forbidden_step=STEP)
     verdict = build_verdict(question, answer, answer.results[0])
     assert verdict.stopped_by is None
@@ -333,7 +340,9 @@ def test_rules_outside_the_proof_are_not_blamed_on_a_limit() -> None:
 
 
 def searched_scope(result: PropertyResult = HOLDS, **fields) -> Scope:
-    question = Question(4, 1, properties=properties_named([result.name]))
+    question = Question(
+        4, 1, properties=properties_named([result.name]), network="asynchronous", samples=1
+    )
     return Scope("paper", question, found(question, results=(result,), **fields))
 
 

@@ -45,12 +45,24 @@ def test_votes_that_overtake_the_proposal_break_participation() -> None:
 
     So the node rejects the primary without having seen the proposal.  All nodes are honest.
     """
-    asked = Question(4, 1, predictions=parse_patterns("AABB"), properties=(PARTICIPATION,))
+    asked = Question(
+        4,
+        1,
+        predictions=parse_patterns("AABB"),
+        properties=(PARTICIPATION,),
+        network="asynchronous",
+    )
     (result,) = answer(asked).results
     assert (result.verdict.value, result.steps) == ("violated", 8)
 
 
 @pytest.mark.slow  # Runs a search.
 def test_participation_holds_where_all_nodes_agree() -> None:
-    asked = Question(4, 1, predictions=parse_patterns("AAAA"), properties=(PARTICIPATION,))
+    asked = Question(
+        4,
+        1,
+        predictions=parse_patterns("AAAA"),
+        properties=(PARTICIPATION,),
+        network="asynchronous",
+    )
     assert answer(asked).results[0].verdict.value == "holds"

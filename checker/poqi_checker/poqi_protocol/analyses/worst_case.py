@@ -134,7 +134,9 @@ class PublishedProtocol:
                 readings; the message says why.
         """
         notice_edits()
-        question = Question(nodes, faults, readings, byzantine=())
+        question = Question(
+            nodes, faults, readings, byzantine=(), network="asynchronous", samples=1
+        )
         if obstacle := obstacle_in_options(question) or obstacle_in_rules(
             question.config, question.safeguards
         ):

@@ -11,14 +11,15 @@ from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.turns import take_turns
-from poqi_checker.question import Question
+from poqi_checker.question import MOST_INSTANCES, Question
 from poqi_checker.verdict import Verdict
 from poqi_core.properties import Property
 
 
 def obstacle(question: Question, entry: Property) -> str | None:
     """Say why no runs come before the search; None if they may."""
-    return question.named_engine
+    are_all_there_is = question.has_default_samples and question.instances_count > MOST_INSTANCES
+    return None if are_all_there_is else question.named_engine
 
 
 def by_first_runs(answer: PartialAnswer, question: Question) -> None:

@@ -73,7 +73,7 @@ class PartialAnswer:
         self.error_in_copy_runs: Exception | None = None
         self._is_swept = False
         """Whether some search has gone through the cases."""
-        self.limits = limits
+        self.limits = self._stated_limits = limits
         self.budget = Budget()
         self._report = report
         self._started = started
@@ -141,13 +141,14 @@ class PartialAnswer:
         new = {result.name: result for result in results}
         merged = tuple(new.get(result.name, result) for result in self._found.results)
         self._found = replace(self._found, results=merged)
+        if self._found.verdict is Verdict.VIOLATED:
+            self.limits = self.limits.after_violation()
 
-    def resume(self, earlier: QuestionResult) -> None:
-        """Begin with the final answer for some of the properties, and with its counts."""
-        self._found = replace(earlier, results=self._found.results)
-        self.take(earlier.results)
-        self._obstacles = {result.name: [*result.obstacles] for result in earlier.results}
-        self.close(entry for entry in self.question.properties if entry.name in self._obstacles)
+    def end_searches(self) -> None:
+        """Lift the time limit that only a violation has set, and name that as what has ended it."""
+        self.limits = self._stated_limits = replace(self._stated_limits, seconds_if_violated=None)
+        if self.limits.seconds is None and self._found.exhausted is Resource.SECONDS:
+            self._found = replace(self._found, exhausted=Resource.VIOLATION)
 
     def take_untested(self, results: Sequence[PropertyResult]) -> None:
         """Take verdicts of which each ``holds`` must still survive random runs."""
@@ -355,7 +356,6 @@ class PartialAnswer:
             violated=names,
             subject=subject,
             verdicts=tuple(verdicts.items()),
-            samples=question.samples,
         )
         if self._report is not None:
             self._report(self._progress)

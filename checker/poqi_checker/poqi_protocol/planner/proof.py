@@ -43,7 +43,6 @@ from poqi_checker.question import MOST_INSTANCES, Question
 from poqi_checker.reasons import CausedByRules
 from poqi_checker.verdict import Verdict
 from poqi_common.words import counted
-from poqi_core.config import Config
 from poqi_core.node.state import initial
 from poqi_core.properties import Property, property_named
 
@@ -119,13 +118,11 @@ def _step_outside_the_proof(
     if question.adds_termination:  # One proof then serves for termination, too.
         config = replace(config, proofs=question.samples)
     with answer.working_on(_CONFORMANCE):
-        step = _check_code(config, answer.limits)
+        step = step_against_agreement(config, answer.limits.workers)
     if step is not None:
         return step
-    if answer.limits.retests_proof:
-        is_at_its_size = proved_config(config).nodes >= question.nodes
-        count = effort.runs_after_proof if is_at_its_size else effort.usual_runs
-        answer.play(question, runs, count)
+    is_at_its_size = proved_config(config).nodes >= question.nodes
+    answer.play(question, runs, effort.runs_after_proof if is_at_its_size else effort.usual_runs)
     with answer.working_on(_CONFORMANCE):
         return _raising_outcome(question, runs) or _contradiction(question, runs)
 
@@ -138,13 +135,6 @@ def _raising_outcome(question: Question, runs: RandomRuns) -> ForbiddenStep | No
     return partial if partial is not None and partial.is_confirmed else None
 
 
-def _check_code(config: Config, limits: Limits) -> ForbiddenStep | None:
-    if limits.later_proofs > config.proofs:
-        # If this check passes, it spares the next.  If it fails, the next may still pass.
-        step_against_agreement(replace(config, proofs=limits.later_proofs), limits.workers)
-    return step_against_agreement(config, limits.workers)
-
-
 def _tell_of_unproved_python(answer: PartialAnswer, question: Question) -> None:
     """Check edited rules at a small size, and say at once if the proof cannot follow them."""
     # Most of a time limit is left to the runs, which may find a violation sooner.
@@ -154,7 +144,7 @@ def _tell_of_unproved_python(answer: PartialAnswer, question: Question) -> None:
         config = replace(config, proofs=question.samples)
     try:
         with answer.working_on(_CONFORMANCE, -spared):
-            step = _check_code(config, answer.limits)
+            step = step_against_agreement(config, answer.limits.workers)
     except ExhaustedError:
         if answer.budget.exhausted is not Resource.SECONDS:
             raise
