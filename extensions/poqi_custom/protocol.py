@@ -25,7 +25,7 @@ from poqi_custom.effort.turns import CheckTurns
 from poqi_custom.fuzzing.fuzzer import Target
 from poqi_custom.fuzzing.series import CheckRuns, DrawnRun, SimulatedRuns
 from poqi_custom.network.byzantine import Lies, LiesWithNumbers, LiesWithWords
-from poqi_custom.network.channels import CAPACITY, chosen_network
+from poqi_custom.network.channels import chosen_network
 from poqi_custom.network.words import SingleValues, texts_in
 from poqi_custom.processes.attributes import paths_left_out
 from poqi_custom.processes.constants import forget_constants
@@ -72,6 +72,7 @@ from poqi_custom.runs.replay import replayed
 from poqi_custom.runs.requests import assumed_requests, optional_requests, requests_of
 from poqi_custom.runs.result import (
     LEAVES_BOUNDS,
+    NEEDS_CAPACITY,
     NOT_COPIED,
     NOT_REPEATED,
     Findings,
@@ -119,7 +120,7 @@ class Protocol(Runnable, Generic[Kind]):
         within: Callable[[Kind], object] | None = None,
         network: str = "repeats",
         loses: bool = False,
-        capacity: int = CAPACITY,
+        capacity: int | None = None,
         restarts: bool = True,
         history: Mapping[str, object] | None = None,
         refines: tuple[type[Process], Callable[[Sequence[Kind]], object]] | None = None,
@@ -149,8 +150,9 @@ class Protocol(Runnable, Generic[Kind]):
             network: how messages arrive: ``repeats`` (in any order, late and repeatedly), ``once``
                 (once, in any order) or ``fifo`` (once, in the order of sending).
             loses: whether messages can be lost; every run loses only finitely many.
-            capacity: the maximum number of messages in transit from one process to another; a run
-                that exceeds it is not explored further.  The ``repeats`` network has no limit.
+            capacity: a bound on the messages in transit from one process to another; a run that
+                exceeds it is not explored further.  Without it, a search allows four, and gives no
+                ``holds`` if a run has more.  The ``repeats`` network has no limit.
             restarts: whether a process restarts after a crash; if not, its attribute ``crashed``
                 becomes true permanently.
             history: name -> rule that checks the events which processes log with ``self.record``.
@@ -465,6 +467,10 @@ class Protocol(Runnable, Generic[Kind]):
                 results.append(one)
             else:
                 results.append(self._with_doubt(one, None if save else tested))
+        if not results and (found.needs_capacity or not found.complete):
+            # Without properties, the verdict is that on the errors of methods.
+            reason = NEEDS_CAPACITY if found.needs_capacity else None
+            results.append(ModelResult(NO_ERROR, Verdict.UNDETERMINED, reason=reason))
         is_resumed = folder is not None and folder.is_resumed
         return replace(
             found,

@@ -107,6 +107,8 @@ class CustomReport(CheckReport):
             searched = f"in part: {progress}"
         elif findings.verdict is Verdict.VIOLATED and not findings.complete:
             searched = "until a violation was found"
+        elif findings.needs_capacity:
+            searched = "in part: only within the default capacity"
         elif not findings.complete:
             searched = "in part"
         rows = dict(findings.scope_rows)

@@ -99,7 +99,7 @@ class AsynchronousCheck(RacingMethod):
         ]
         if self._found is None or not self.decided:
             return found
-        if self.answers_all and not found.complete:
+        if self.answers_all and (found.needs_capacity or not found.complete):
             results = results_if_complete(self._properties, budget.violated)
             found, self.decided = replace(self._found, results=results), holding.keys()
         results = tuple(

@@ -68,6 +68,8 @@ class GoalSearch(RacingMethod, Generic[Kind]):
 
 def with_goals(found: Findings, holding: Mapping[str, ModelResult]) -> Findings:
     """Return ``found`` with the properties that hold by their goals."""
+    if found.needs_capacity:
+        return found
     results = tuple(
         holding.get(one.name, one) if one.verdict is Verdict.UNDETERMINED else one
         for one in found.results

@@ -39,11 +39,13 @@ def with_invented_numbers(
     work = min(shares.afterwards + own.work.done, shares.search_patience)
     ends = own.work.done + work
     own.is_turn_over = lambda: own.work.done > ends or own.has_violated(holding)
-    is_complete = False
+    is_complete, parts = False, list[Findings]()
     # A property need not be written for values that only an invented number brings about.
     with suppress(ModelError, ExhaustedError, TooManyLiesError):
-        searched = [_is_searched(runs, engine, own) for runs in choices if own.exhausted is None]
-        is_complete = all(searched) and own.exhausted is None
+        for runs in choices:
+            if own.exhausted is None and _has_invented_lies(runs, own):
+                parts += [runs.check(engine, own)]
+        is_complete = all(map(_is_searched, parts)) and own.exhausted is None
     violated = {name: own.violated[name] for name in holding.intersection(own.violated)}
     budget.violated.update(violated)
     results = tuple(
@@ -52,16 +54,20 @@ def with_invented_numbers(
     )
     # No run goes on after an error, so what would follow was not searched.
     has_new_error = NO_ERROR in own.violated.keys() - budget.violated.keys()
-    return replace(found, results=results), is_complete and not has_new_error
+    found = replace(found, results=results)
+    if any(part.needs_capacity for part in parts):
+        found = found.for_want_of_capacity()
+    return found, is_complete and not has_new_error
 
 
-def _is_searched(runs: ProtocolRuns[Kind], engine: str, budget: Budget) -> bool:
-    """Search the runs of one choice of liars, and return whether the search has ended."""
+def _has_invented_lies(runs: ProtocolRuns[Kind], budget: Budget) -> bool:
+    """Return whether one choice of liars has more lies here than in the main search."""
     with bounded_by(budget):
         lies = runs.lies.told_by(runs.faults.lying)
         ordinary = cast("InventedLies", runs.lies).ordinary.told_by(runs.faults.lying)
-    if len(lies) == len(ordinary):
-        return True
-    found = runs.check(engine, budget)
+    return len(lies) != len(ordinary)
+
+
+def _is_searched(found: Findings) -> bool:
     # Such a number can lead out of the bounds, which leaves a liveness property undetermined.
     return found.complete and all(it.verdict is not Verdict.UNDETERMINED for it in found.results)

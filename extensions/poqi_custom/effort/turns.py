@@ -206,7 +206,9 @@ class CheckTurns(Generic[Kind]):
         budget, sweep = self._budget, self._sweep
         if self._of_whole is not None and budget.exhausted is None:
             notes = ONLY_WHOLE, *sweep.doubts(), *self._of_whole.notes
-            return self._completed(replace(self._of_whole, notes=notes, has_whole_lies=True))
+            found = replace(self._of_whole, notes=notes, has_whole_lies=True)
+            is_cut = sweep.findings().needs_capacity
+            return self._completed(found.for_want_of_capacity() if is_cut else found)
         if self._is_decided and sweep in self._methods:
             budget.stop(Resource.PROPERTIES)
         sweep.save()

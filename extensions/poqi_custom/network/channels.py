@@ -44,7 +44,11 @@ NETWORKS = {
 """Network name -> description of how messages arrive."""
 
 CAPACITY = 4
-"""Default for the maximum number of messages in transit from one process to another."""
+"""The messages in transit from one process to another that a search allows by default.
+
+It only keeps the search finite.  Unlike a capacity that the user states, it is no bound of the
+question, so nothing holds once it has made a difference.
+"""
 
 
 @dataclass(frozen=True)
@@ -58,6 +62,7 @@ class NetworkKind:
         is_synchronous: whether timeouts wait for the messages between correct processes.
         has_requests: whether the protocol also has timers that do not wait.
         assumes_requests: False if every request may never come, however it is declared.
+        is_capacity_stated: whether the user has chosen ``capacity``.
     """
 
     name: str = "repeats"
@@ -66,6 +71,7 @@ class NetworkKind:
     is_synchronous: bool = False
     has_requests: bool = False
     assumes_requests: bool = True
+    is_capacity_stated: bool = False
 
     @property
     def arrives_once(self) -> bool:
@@ -144,6 +150,11 @@ class NetworkKind:
         # The stable sort preserves FIFO order per channel; no other order matters.
         return tuple(sorted(on_the_way, key=lambda one: one[:2] if self.name == "fifo" else one))
 
+    def thins(self, transit: Transit) -> bool:
+        """Return whether a channel would lose copies of messages rather than hold ``transit``."""
+        may_thin = self.arrives_once and self.loses and len(transit) > self.capacity
+        return may_thin and len(self._without_surplus([*transit])) < len(transit)
+
     def _without_surplus(self, transit: list[MessageCopy]) -> list[MessageCopy]:
         """Let each overfull channel lose all but the first copy of each of its messages.
 
@@ -182,11 +193,12 @@ class NetworkKind:
 
 
 def chosen_network(
-    name: str, capacity: int, *, loses: bool, synchronous: bool, has_requests: bool = False
+    name: str, capacity: int | None, *, loses: bool, synchronous: bool, has_requests: bool = False
 ) -> NetworkKind:
     """Validate a user's network settings, and return them as a :class:`NetworkKind`.
 
-    ``capacity`` is the maximum number of messages in transit from one process to another.
+    ``capacity`` is the maximum number of messages in transit from one process to another; None if
+    the user has stated none.
 
     Raises:
         ModelError: there is no such network, or another setting is invalid.
@@ -196,17 +208,20 @@ def chosen_network(
             f"there is no network {name!r}; choose {' or '.join(NETWORKS)}, and loses=True "
             "if messages can be lost"
         )
-    if capacity < 1:
+    if capacity is not None and capacity < 1:
         raise ModelError(f"capacity must be at least 1, not {capacity}")
     if synchronous not in (True, False):
         raise ModelError(f"synchronous must be True or False, not {synchronous!r}")
-    return NetworkKind(name, loses, capacity, synchronous, has_requests)
+    is_stated = capacity is not None
+    return NetworkKind(
+        name, loses, capacity or CAPACITY, synchronous, has_requests, is_capacity_stated=is_stated
+    )
 
 
 def too_many_in_transit(capacity: int) -> str:
-    """Return the warning that some run was cut off because a channel exceeded ``capacity``."""
+    """Return the warning that some run was cut off because a channel exceeded a stated bound."""
     return (
         f"in some run, {capacity + 1} messages are in transit from one process to another, which "
-        "exceeds the capacity; let the process wait for an answer before it sends more, or set "
+        "exceeds the capacity; let the process wait for an answer before it sends more, or raise "
         "capacity=..."
     )

@@ -8,7 +8,7 @@ from poqi_checker.budget import Budget, Resource
 from poqi_checker.system import Event, Exploration
 from poqi_checker.verdict import Verdict, in_one_line
 from poqi_common.words import counted, joined
-from poqi_custom.network.channels import NetworkKind
+from poqi_custom.network.channels import CAPACITY, NetworkKind
 from poqi_custom.network.words import SingleValues
 from poqi_custom.processes.errors import NO_ERROR
 from poqi_custom.processes.lint import VACUOUS
@@ -20,6 +20,12 @@ BEYOND = "some run leaves the bounds; what happens beyond was not explored"
 
 LEAVES_BOUNDS = "some run leaves the bounds"
 """Reason for an undetermined verdict when a violation could lie beyond the bounds."""
+
+NEEDS_CAPACITY = (
+    f"a channel gets more than the default capacity of {CAPACITY} messages; state a bound with "
+    "Protocol(..., capacity=N)"
+)
+"""Reason for an undetermined verdict if a limit that the user has not chosen has left out runs."""
 
 TIME_STANDS_STILL = "in some run the messages never cease, so that a timer waits forever"
 """Reason for an undetermined verdict if synchrony leaves a run no fair way to go on."""
@@ -146,6 +152,8 @@ class Findings:
         remarks: those ``notes`` that are on likely mistakes, such as a timer without an effect.
         coverage: what the check of a :class:`.Protocol` has covered; None for a ``System``, or if
             copies of the processes lack some state.
+        needs_capacity: whether the default ``capacity`` has cut a run short, or has dropped one of
+            its messages.  The search then gives no ``holds``.
     """
 
     results: tuple[ModelResult, ...]
@@ -166,6 +174,7 @@ class Findings:
     has_whole_lies: bool = False
     remarks: tuple[str, ...] = ()
     coverage: Coverage | None = None
+    needs_capacity: bool = False
 
     @staticmethod
     def of(
@@ -218,6 +227,16 @@ class Findings:
         ]
         return replace(self, results=tuple(results), complete=False)
 
+    def for_want_of_capacity(self) -> "Findings":
+        """Return a copy in which all is undetermined that no run settles (``needs_capacity``)."""
+        results = [
+            one
+            if one.verdict is Verdict.VIOLATED
+            else ModelResult(one.name, Verdict.UNDETERMINED, reason=NEEDS_CAPACITY)
+            for one in self.results
+        ]
+        return replace(self, results=tuple(results), needs_capacity=True)
+
     def __bool__(self) -> bool:
         return self.verdict is Verdict.HOLDS
 
@@ -251,7 +270,7 @@ def merged(parts: Sequence[Findings]) -> Findings:
     for result in (result for part in parts for result in part.results):
         if rank(result) < rank(results.setdefault(result.name, result)):
             results[result.name] = result
-    return Findings(
+    found = Findings(
         tuple(results.values()),
         sum(part.states for part in parts),
         sum(part.transitions for part in parts),
@@ -265,6 +284,7 @@ def merged(parts: Sequence[Findings]) -> Findings:
         messages=tuple(message for part in parts for message in part.messages),
         leaves_bounds=any(part.leaves_bounds for part in parts),
     )
+    return found.for_want_of_capacity() if any(part.needs_capacity for part in parts) else found
 
 
 def results_if_complete(

@@ -82,7 +82,7 @@ class _Channel:
     ) -> None:
         """Create a channel; ``dead`` maps a state of the recipient to the messages to drop."""
         self.owners, self._network, self.dead = owners, network, dead
-        self.has_overflown = False
+        self.has_overflown = self.has_thinned = False
 
     def initial(self, states: list[int], seen: list[int]) -> Hashable:
         return _Content(_arranged(self._network, ()), self.dead(states[self.owners[1]]))
@@ -91,8 +91,10 @@ class _Channel:
         (copies, dead), traffic = cast("_Content", value), cast("_Traffic", change)
         if traffic.taken is not None:
             copies = self._network.after_arrival(copies, traffic.taken, lost=True)
-        copies = self._network.after_sending(copies, traffic.sent)
         dead = dead if traffic.dead is None else traffic.dead
+        alive = tuple(it for it in (*copies, *traffic.sent) if it.message not in dead)
+        self.has_thinned |= self._network.thins(alive)
+        copies = self._network.after_sending(copies, traffic.sent)
         return _Content(
             _arranged(self._network, (it for it in copies if it.message not in dead)), dead
         )
@@ -154,7 +156,7 @@ class _SynchronousNetwork:
 
     def __init__(self, system: GuardedProcesses, network: NetworkKind) -> None:
         self._system, self._processes, self._network = system, system.processes, network
-        self.has_overflown = False
+        self.has_overflown = self.has_thinned = False
 
     def initial(self, states: list[int], seen: list[int]) -> Hashable:
         pairs = zip(self._processes, map(self._system.state, states), strict=True)
@@ -168,6 +170,7 @@ class _SynchronousNetwork:
         if step.taken is not None:
             transit = network.after_arrival(transit, step.taken, lost=step.is_lost)
         crashed = content.crashed | step.crashed
+        self.has_thinned |= network.thins(network.after_crashes((*transit, *step.sent), crashed))
         transit = network.after_crashes(network.after_sending(transit, step.sent), crashed)
         routes = groupby(transit, attrgetter("sender", "recipient"))
         channels = tuple((route, _arranged(network, copies)) for route, copies in routes)
@@ -317,6 +320,11 @@ class ProtocolCells:
     def has_overflown(self) -> bool:
         """True if some run has had more messages in a channel than its capacity."""
         return any(cell.has_overflown for cell in self._carriers)
+
+    @property
+    def has_thinned(self) -> bool:
+        """True if a full channel has lost copies of a message in some run."""
+        return any(cell.has_thinned for cell in self._carriers)
 
     def _dead_between(self, sender: int, recipient: int, state: int) -> frozenset[MessageNumber]:
         """Return the messages to drop from a channel while its recipient is in ``state``."""

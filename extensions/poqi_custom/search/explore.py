@@ -520,18 +520,20 @@ class ProtocolRuns(Generic[Kind]):
         def ends(event: int) -> bool:
             return system.ends(guarded.event(event))
 
-        def explore(engine: str, budget: Budget) -> tuple[AllLivenessResults[int], int]:
+        def explore(engine: str, budget: Budget) -> tuple[AllLivenessResults[int], int, bool]:
             search = search_by(engine)
             found = search.explore(budget, budget.lengths(), on_violation)
-            sent = search.sent()  # The check of fairness also tries timers that have to wait.
-            return check_liveness(found, search, numbered, ends, budget, on_violation), sent
+            # These come first, as the check of fairness also tries timers that have to wait.
+            sent, has_thinned = search.sent(), cells is not None and cells.has_thinned
+            checked = check_liveness(found, search, numbered, ends, budget, on_violation)
+            return checked, sent, has_thinned
 
         race = Race(engine, explore, reduces=False)
 
         def go_on(its_budget: Budget) -> Findings:
             nonlocal budget
             budget = its_budget
-            checked, sent = race.go_on(budget)
+            checked, sent, has_thinned = race.go_on(budget)
             found = checked.exploration
             results = [
                 ModelResult.of_search(name, budget.violated.get(name), complete=found.complete)
@@ -548,8 +550,10 @@ class ProtocolRuns(Generic[Kind]):
                 else []
             )
             is_overfull = cells is not None and cells.has_overflown
-            overflow = too_many_in_transit(self._settings.network.capacity) if is_overfull else None
-            messages = guarded.messages(tables.messages_in(sent))
+            messages, network = guarded.messages(tables.messages_in(sent)), self._settings.network
+            if (is_overfull or has_thinned) and not network.is_capacity_stated:
+                return Findings.of(results, found, budget, notes, messages).for_want_of_capacity()
+            overflow = too_many_in_transit(network.capacity) if is_overfull else None
             return Findings.of(results, found, budget, notes, messages, overflow)
 
         return go_on

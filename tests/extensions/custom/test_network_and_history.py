@@ -101,9 +101,8 @@ def test_more_messages_than_there_is_room_for_are_beyond_the_bounds() -> None:
         [Counter, Chatterbox], in_the_end={"quiet": lambda all: False}, network="fifo", capacity=2
     ).check()
     assert found.verdict.value == "violated"
-    found = Protocol(
-        [Counter, Chatterbox], in_the_end={"hello": lambda all: all[0].heard}, network="fifo"
-    ).check()
+    hello = {"hello": lambda all: all[0].heard}
+    found = Protocol([Counter, Chatterbox], in_the_end=hello, network="fifo", capacity=4).check()
     assert [result.verdict.value for result in found.results] == ["undetermined"]
     assert any("5 messages are in transit" in note for note in found.notes)
 

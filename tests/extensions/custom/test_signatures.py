@@ -54,8 +54,9 @@ def unpaid(processes):
 @pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("network", ["repeats", "fifo"])
 def test_a_liar_signs_only_with_its_own_name(network: str) -> None:
+    settings = {"network": network, "capacity": 4}  # A liar can make the courier flood the shop.
     careful, careless = (
-        Protocol([Payer, Courier, shop], liars=1, never={"unpaid": unpaid}, network=network)
+        Protocol([Payer, Courier, shop], liars=1, never={"unpaid": unpaid}, **settings)
         for shop in (Shop, CarelessShop)
     )
     assert careful.check().verdict.value == "holds"
