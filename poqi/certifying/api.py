@@ -3,7 +3,7 @@
 from collections.abc import Callable, Hashable, Iterable
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Unpack
+from typing import TYPE_CHECKING, NamedTuple, Unpack
 
 import numpy as np
 from numpy.typing import NDArray
@@ -30,9 +30,21 @@ from poqi_ensembles.report.page import Report, ShortAnswer, section
 from poqi_ensembles.report.vote import vote_report
 
 
+class Figures(NamedTuple):
+    """The attributes of a :class:`Certification` that promise something."""
+
+    certified: NDArray[np.bool_]
+    breakable: NDArray[np.bool_]
+    certified_if_named: NDArray[np.bool_] | None
+    samples_in_step: int | None
+
+
 @dataclass(frozen=True, eq=False, repr=False)
 class Certification:
     """Result of :func:`poqi.certify`: the samples for which lying models can cause a wrong label.
+
+    If edited rules have only an estimate, ``certified``, ``breakable``, ``certified_if_named`` and
+    ``samples_in_step`` raise a ``ValueError``, and ``estimate`` has these figures.
 
     Attributes:
         certified: true for samples that get their true label whatever the liars do, without a
@@ -54,8 +66,8 @@ class Certification:
         samples_in_step: for the published protocol, for how many samples from the first the nodes
             are sure to stay in step; otherwise None.
         is_crowd: true if a vote without ``faults`` would take f from the votes of each sample.
-        undetermined: why all figures are only estimates, which happens only with edited rules;
-            None if they are certified.
+        undetermined: why there is only an estimate, which happens only with edited rules; None if
+            the figures are certified.
         rule: the name of the user's rule that decides inside the protocol; None without one.
         code_proved: at which N and f the protocol's code is proved; None for the published
             protocol, which is searched, and for estimates.
@@ -77,6 +89,26 @@ class Certification:
     undetermined: str | None = None
     rule: str | None = None
     code_proved: str | None = None
+
+    if not TYPE_CHECKING:  # A type checker would take any name for an attribute.
+
+        def __getattribute__(self, name: str) -> object:
+            value = object.__getattribute__(self, name)
+            if name in Figures._fields and value is not None and self.undetermined is not None:
+                raise ValueError(
+                    f"nothing is certified, as {self.undetermined}; an estimate, which promises "
+                    f"nothing, is in .estimate.{name}"
+                )
+            return value
+
+    @property
+    def estimate(self) -> Figures | None:
+        """The figures if they are only estimated, as in ``estimate.certified``; otherwise None."""
+        return None if self.undetermined is None else self._figures
+
+    @property
+    def _figures(self) -> Figures:
+        return Figures._make(object.__getattribute__(self, name) for name in Figures._fields)
 
     def save(self, path: str | Path) -> None:
         """Write the report to an ``.html`` file.
@@ -100,8 +132,9 @@ class Certification:
         if self.faulty_nodes is not None:
             liars, who = len(self.faulty_nodes), joined(self.faulty_nodes) or "no models"
         remark = about_other_f(self.faults, self.nodes, is_crowd=self.is_crowd)
-        if self.certified_if_named is not None and self.known_to_break is not None:
-            share, known = float(self.certified_if_named.mean()), self.known_to_break.sum()
+        certified, breakable, if_named, _ = self._figures
+        if if_named is not None and self.known_to_break is not None:
+            share, known = float(if_named.mean()), self.known_to_break.sum()
             remark = (
                 f" If messages named their sample, {percent_at_least(share)}% would be certified; "
                 f"one run over all samples is known to break {known:,} of these.{remark}"
@@ -112,7 +145,7 @@ class Certification:
                 f"applied to one sample at a time.{remark}"
             )
         answer = certified_answer(
-            liars, who, self.profile, self.faults, self.certified, self.breakable, remark
+            liars, who, self.profile, self.faults, certified, breakable, remark
         )
         return as_estimate(answer, self.undetermined)
 

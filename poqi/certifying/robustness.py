@@ -58,7 +58,7 @@ class RobustnessRow(NamedTuple):
         liars: the numbers of the lying models, in ascending order; empty if nobody lies.
         random_lies: the accuracy if the liars answer at random.
         guaranteed: the worst-case accuracy over all lies and message orders.  None if there are
-            more liars than the protocol tolerates.
+            more liars than the protocol tolerates, or if edited rules have only an estimate.
         majority_vote: the worst-case accuracy of :func:`poqi.agree`, on a trusted machine.
     """
 
@@ -80,9 +80,10 @@ class Robustness:
         rows: one row without liars, one for each model as the only liar, and one for the worst
             pair.
         vote: the vote without liars, for the report.
-        undetermined: why ``guaranteed`` is only an estimate, which happens only with edited rules;
-            None if it is certified.
+        undetermined: why no row has a ``guaranteed``, which happens only with edited rules; None if
+            the figures are certified.
         code_proved: at which N and f the protocol's code is proved; None for an estimate.
+        estimate: if ``undetermined``, the rows with an estimate of ``guaranteed``; otherwise None.
     """
 
     names: tuple[str, ...]
@@ -93,10 +94,15 @@ class Robustness:
     vote: VoteFindings | None = field(default=None, compare=False)
     undetermined: str | None = None
     code_proved: str | None = None
+    estimate: tuple[RobustnessRow, ...] | None = None
+
+    @property
+    def _shown_rows(self) -> tuple[RobustnessRow, ...]:
+        return self.estimate or self.rows
 
     @property
     def _with_one_liar(self) -> float:
-        return min(row.guaranteed or 0 for row in self.rows if len(row.liars) == 1)
+        return min(row.guaranteed or 0 for row in self._shown_rows if len(row.liars) == 1)
 
     @property
     def sentence(self) -> str:
@@ -106,7 +112,7 @@ class Robustness:
     @property
     def _promise(self) -> str:
         share = self._with_one_liar
-        pair = self.rows[-1]
+        pair = self._shown_rows[-1]
         begin = f"If one of your {counted(len(self.names), 'model')} lies, "
         if not share:
             return f"{begin}no sample is guaranteed to get the right label."
@@ -190,7 +196,7 @@ def _compare_with_certify(answer: Robustness) -> Iterator[str]:
 
 
 def _worst_pair_of(answer: Robustness) -> str:
-    harm = "a majority vote" if answer.rows[-1].guaranteed is None else "the guarantee"
+    harm = "a majority vote" if answer._shown_rows[-1].guaranteed is None else "the guarantee"
     return f"the one that harms {harm} most"
 
 
@@ -269,22 +275,23 @@ def robustness(outputs: LabelledScores, readings: Readings = HARDENED) -> Robust
         for liars, share in in_processes(right_with_random_lies, chosen[::-1], workers):
             measured[liars] = share
             progress(len(measured))
-    rows = (RobustnessRow(who, measured[who], guaranteed.get(who), voted[who]) for who in chosen)
+    rows = [RobustnessRow(who, measured[who], guaranteed.get(who), voted[who]) for who in chosen]
     reason = why_estimated(scenario, readings)
     return Robustness(
         outputs.names,
         outputs.samples,
         faults,
         readings,
-        tuple(rows),
+        tuple(row._replace(guaranteed=None) if reason else row for row in rows),
         undetermined=reason,
         code_proved=None if reason else where_proved(scenario, readings),
+        estimate=tuple(rows) if reason else None,
     )
 
 
 def _titled_rows(answer: Robustness) -> Iterator[tuple[str, tuple[float | None, ...]]]:
     """Yield who lies in each row, in words, and the row's figures."""
-    for row in answer.rows:
+    for row in answer._shown_rows:
         names = " and ".join(answer.names[node] for node in row.liars)
         pair = "pair" if row.guaranteed is None else "worst pair"
         yield ("nobody lies", f"{names} lies", f"{pair}: {names}")[len(row.liars)], row[1:]

@@ -77,7 +77,7 @@ def run(arguments: argparse.Namespace) -> int:
                     "nodes": answer.names,
                     "samples": answer.samples,
                     "assumed_faults": answer.faults,
-                    "rows": [row._asdict() for row in answer.rows],
+                    "rows": [row._asdict() for row in answer.estimate or answer.rows],
                     "scope": answer.scope,
                     "warnings": warnings,
                     "input": guess.as_json(reading),

@@ -2,10 +2,12 @@
 
 import inspect
 import json
+import pickle
 import subprocess
 import sys
 from dataclasses import replace
 
+import numpy as np
 import pytest
 
 import poqi
@@ -86,7 +88,8 @@ def test_an_edit_concerns_only_its_part(change, parts, monkeypatch):
 def test_a_certificate_needs_a_proof_of_its_size(change, models, reason, proved, monkeypatch):
     edited(monkeypatch, change)
     result = poqi.certify(*votes(models))
-    assert (result.undetermined, result.certified.all()) == (reason, True)
+    assert (result.undetermined, (result.estimate or result).certified.all()) == (reason, True)
+    assert (result.estimate is None) == (reason is None)
     assert repr(result).startswith("Undetermined") == (reason is not None)
     assert result.code_proved == (None if reason else f"at N={models} f=1")
     if reason is None:
@@ -217,12 +220,43 @@ def test_rules_that_may_not_decide_are_not_called_never_blocked(table, monkeypat
     assert json.loads(capsys.readouterr().out)["answer"].startswith("Undetermined, as these")
 
 
-def test_an_edited_paper_gets_estimates(monkeypatch):
+def test_an_edited_paper_gets_estimates_that_do_not_pass_for_certificates(monkeypatch, tmp_path):
+    certificate = poqi.certify(*votes(4), profile="paper", workers=1)
     edited(monkeypatch, EDITS_PAPER)
-    assert (
-        "only with the readings of hardened"
-        in poqi.certify(*votes(4), profile="paper", workers=1).undetermined
-    )
+    fresh = poqi.certify(*votes(4), profile="paper", workers=1)
+    for result in fresh, pickle.loads(pickle.dumps(fresh)):
+        assert "only with the readings of hardened" in result.undetermined
+        for name in "certified", "breakable", "certified_if_named", "samples_in_step":
+            with pytest.raises(ValueError, match=rf"\.estimate\.{name}$"):
+                getattr(result, name)
+            assert np.array_equal(getattr(result.estimate, name), getattr(certificate, name))
+        result.save(page := tmp_path / "report.html")
+        for shown in str(result), result._repr_html_(), page.read_text(encoding="utf-8"):
+            assert "Undetermined" in shown
+
+
+def test_an_estimate_of_robustness_guarantees_nothing(proved, monkeypatch):
+    certified = poqi.robustness(*votes(4))
+    assert (certified.estimate, certified.rows[1].guaranteed) == (None, 1)
+    UNLISTED["protocols/hardened.py"](monkeypatch)
+    notice_edits()
+    result = pickle.loads(pickle.dumps(poqi.robustness(*votes(4))))
+    assert [row.guaranteed for row in result.rows] == [None] * len(certified.rows)
+    assert [row.guaranteed for row in result.estimate] == [row.guaranteed for row in certified.rows]
+    for shown in " ".join(repr(result).split()), result._repr_html_():
+        assert "An estimate: If one of your 4 models lies, the agreed label is still" in shown
+
+
+def test_an_experiment_has_no_certificate_from_an_estimate(proved, monkeypatch):
+    def certified():
+        asked = {"methods": ["hardened"], "attacks": ["colluding"], "liars": [1], "workers": 1}
+        return [row.certified for row in poqi.experiment(*votes(4), **asked).rows]
+
+    assert None not in certified()
+    UNLISTED["protocols/hardened.py"](monkeypatch)
+    notice_edits()
+    with pytest.warns(UserWarning, match="not certified"):
+        assert set(certified()) == {None}
 
 
 @pytest.mark.parametrize(("most_nodes", "verdict"), [(4, "holds"), (3, "undetermined")])
