@@ -45,7 +45,7 @@ _ONLY_NAMED = {
     "OwnTrace": "property_name",
     "ToldRun": "liars_as_text in_vain",
     "Model": "explore check_further search run_setups told",
-    "Protocol": "without_sometimes for_run run_setups",
+    "Protocol": "without_sometimes for_run follow run_setups",
     "System": "tell_recorded values state_key event_key tell_departure liars_in remarks handler "
     "handlers shown_at_first further_events listener",
 }

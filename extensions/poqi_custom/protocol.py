@@ -723,6 +723,24 @@ class Protocol(Runnable, Generic[Kind]):
         with suppress(DepartureError):
             self.replay(run, name)
             raise still_violates(path, name, run)
+        try:
+            fates = self.follow(run, name)
+        except DepartureError as error:
+            raise misfit(path, error.reason) from None
+        alone = self.only([name])
+        check = cache(alone._check_briefly if fates[0].doubt else alone._search_briefly)
+        require_fixed(path, run, name, fates, lambda: _holds_in_all_runs(check()))
+        if name in (*self.in_the_end, *self.leads_to, *self.settles):
+            for result in check().results:
+                if result.name == name and result.run is not None:
+                    report_other_run(path, name, fates, result.run)
+
+    def follow(self, run: ToldRun, name: str) -> list[Fate]:
+        """Return what becomes of a stored violation of ``name``, for each choice of faults.
+
+        Raises:
+            DepartureError: the protocol has other processes, or lacks a timer or a kind of fault.
+        """
         alone = self.only([name])
         fates, departures, budget = list[Fate](), list[DepartureError](), Budget()
 
@@ -739,13 +757,8 @@ class Protocol(Runnable, Generic[Kind]):
             if fates[-1].violated == name:
                 break
         if not fates:
-            raise misfit(path, max(departures, key=lambda error: error.step).reason)
-        check = cache(alone._check_briefly if fates[0].doubt else alone._search_briefly)
-        require_fixed(path, run, name, fates, lambda: _holds_in_all_runs(check()))
-        if name in (*self.in_the_end, *self.leads_to, *self.settles):
-            for result in check().results:
-                if result.name == name and result.run is not None:
-                    report_other_run(path, name, fates, result.run)
+            raise max(departures, key=lambda error: error.step)
+        return fates
 
     def _check_briefly(self) -> Findings:
         """Check the protocol with a limited amount of work; its liars learn from that."""

@@ -70,6 +70,7 @@ class Fate(NamedTuple):
         longer_run: the run that violates it, if the stored one had to be played on.
         open_end: why that has not shown how the run ends; empty if it has.
         is_intact: for liveness, whether the run begins as it did, and no step does less.
+        steps: the number of steps of the run that violates a property; 0 if there is none.
     """
 
     violated: str = ""
@@ -77,6 +78,7 @@ class Fate(NamedTuple):
     longer_run: ToldRun | None = None
     open_end: str = ""
     is_intact: bool = False
+    steps: int = 0
 
 
 def still_violates(path: str | Path, name: str, run: ToldRun) -> AssertionError:
@@ -244,7 +246,7 @@ class Follower:
         self._terms = Terms()
         self._outline = set[Hashable]().union(*(_outline(self._terms.of(it)) for it in honest))
         self._sends = [_letters(sent) for step in stored.every for sent in step.sends]
-        self._doubt, self._violated = "", ""
+        self._doubt, self._violated, self._steps = "", "", 0
         for number, step in enumerate(stored.every, 1):
             self._require_kind(number, step)
 
@@ -270,7 +272,7 @@ class Follower:
             if self._violated == self._name:
                 break
         if self._violated or self._name not in self._setup.liveness:
-            return Fate(self._violated, self._doubt)
+            return Fate(self._violated, self._doubt, steps=self._steps)
         has_all_steps = any(self._departure(way) > len(self._stored.steps) for way in ways)
         is_intact = has_all_steps and all(stored.values())
         return self._played_on(ways, budget)._replace(is_intact=is_intact)
@@ -305,7 +307,8 @@ class Follower:
                 _WORK_FROM_DEPARTURE,
             )
             sequel = earlier if earlier.violated else sequel
-        return Fate(sequel.violated, self._doubt, sequel.run, sequel.doubt)
+        length = 0 if sequel.run is None else len(sequel.run.every)
+        return Fate(sequel.violated, self._doubt, sequel.run, sequel.doubt, steps=length)
 
     def _departure(self, way: _Way) -> int:
         """Return the number of the first stored step that a way skips, or that does less in it.
@@ -334,7 +337,7 @@ class Follower:
             cycles = self._after(way, self._stored.for_ever, len(steps) + 1, matching)
             for cycle in {(), *(it.deliveries[len(way.deliveries) :] for it in cycles)}:
                 if way.run.violates_in_the_end(name, cycle):
-                    self._violated = name
+                    self._violated, self._steps = name, len(way.deliveries) + len(cycle)
         return ways
 
     def _after(
@@ -353,11 +356,11 @@ class Follower:
 
     def _note_violations(self, ways: Iterable[_Way]) -> bool:
         """Note what the ways violate, and return whether the stored property is among that."""
-        violated = {name for way in ways for name in way.run.violated()}
+        violated = {name: len(way.deliveries) for way in ways for name in way.run.violated()}
         if self._name in violated:
-            self._violated = self._name
-        elif NO_ERROR in violated:
-            self._violated = self._violated or NO_ERROR
+            self._violated, self._steps = self._name, violated[self._name]
+        elif NO_ERROR in violated and not self._violated:
+            self._violated, self._steps = NO_ERROR, violated[NO_ERROR]
         return self._violated == self._name
 
     def _next(self, way: _Way, number: int, step: ToldStep, matching: _Matching) -> list[_Way]:

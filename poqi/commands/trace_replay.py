@@ -8,14 +8,15 @@ Examples:
 With --reading, --profile or --property, the same events happen under other rules, or are judged by
 another property.  Honest nodes also take the steps that other rules need.  The answer says whether
 this one run still violates the property, or where it diverges and how it ends.  After an edit of
-poqi_core, the replay says that too; with --property, so does the exit status.
+poqi_core or of a custom protocol, the replay says that too.
 
 A custom protocol is code.  For its trace, this runs the Python file that the trace names, if the
 file is seen to define a protocol, and is in the working folder, beside the trace, or one that you
 have run before.
 
-Exit status: 0 the result is the same (the property is still violated), 1 it differs, 2 the file is
-not a recorded run, 3 unknown; for several files, the highest.
+Exit status: 0 the run still violates the property, 1 it does not, 2 the file is not a recorded run,
+3 unknown; for several files, the highest.  A run without a violation has 0 if it is the same, and 1
+if it differs.
 """
 
 import argparse

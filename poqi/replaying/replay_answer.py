@@ -1,9 +1,9 @@
 """The answer of a replay for one file: its status, its text and its fields in JSON."""
 
-from typing import NamedTuple, TypeGuard
+from typing import NamedTuple
 
 from poqi.replaying.fate import RunFate, find_fate
-from poqi.replaying.recorded import RecordedPoqiRun, RecordedRun
+from poqi.replaying.recorded import RecordedOwnRun, RecordedPoqiRun, RecordedRun
 from poqi_common.core_edits import edited_rules, name_with_edits
 from poqi_common.errors import CommandError, Exit
 from poqi_common.words import counted, joined
@@ -81,19 +81,57 @@ def _reproduced(recorded: RecordedRun) -> ReplayAnswer:
 
 
 def _departed(recorded: RecordedRun, departure: DepartureError) -> ReplayAnswer:
-    """Return the answer for a run that the protocol no longer takes as recorded."""
+    """Return the answer for a run that the protocol no longer takes as recorded.
+
+    Its status says whether the run still violates its property.
+    """
     where, advice = recorded.difference(departure)
     fields = {**_fields(recorded, departure), "violated_after": None}
-    if not _can_be_judged(recorded, departure):
-        if recorded.violated is None:
-            return ReplayAnswer(Exit.VIOLATED, fields, [where, advice], "differs", "different")
-        brief = f"differs; unknown for {recorded.violated}"
-        return ReplayAnswer(Exit.VIOLATED, fields, [where, advice], brief, "unknown")
-    fate = find_fate(recorded.trace, recorded.violated)
-    answer = _of_fate(fate, fields, has_other_rules=True)
+    name = recorded.violated
+    if name is None or (isinstance(recorded, RecordedPoqiRun) and recorded.trace.unknown_settings):
+        return ReplayAnswer(Exit.VIOLATED, fields, [where, advice], "differs", "different")
+    if isinstance(departure, CorrectedVerdictError):
+        answer = _unknown(name, "the run ends before it shows a violation", fields)
+    elif isinstance(recorded, RecordedOwnRun):
+        answer = _follow(recorded, name, fields)
+    elif isinstance(recorded, RecordedPoqiRun) and not recorded.trace.lacks_function:
+        answer = _of_fate(find_fate(recorded.trace, name), fields, has_other_rules=True)
+    else:
+        answer = _unknown(name, "the file lacks the function of this property", fields)
     # Without a violation, the command in the advice may find nothing to record.
-    lines = [where, *answer.lines, *([] if fate.again is None else [advice])]
-    return answer._replace(status=Exit.VIOLATED, lines=lines, brief=f"differs; {answer.brief}")
+    lines = [where, *answer.lines, *([] if answer.status is Exit.VIOLATED else [advice])]
+    return answer._replace(lines=lines, brief=f"differs; {answer.brief}")
+
+
+def _unknown(name: str, why: str, fields: dict[str, object]) -> ReplayAnswer:
+    """Return the answer for a run that differs, and cannot be judged by the property ``name``."""
+    lines = [f"it is unknown whether the run violates {name}", why]
+    fields = {**fields, "undetermined": why}
+    return ReplayAnswer(Exit.UNDETERMINED, fields, lines, f"unknown for {name}", "unknown")
+
+
+def _follow(recorded: RecordedOwnRun, name: str, fields: dict[str, object]) -> ReplayAnswer:
+    """Say whether the events of a custom protocol's run still violate the property ``name``."""
+    from poqi_custom.protocol import Protocol  # An extension is loaded only when it is needed.
+
+    if not isinstance(recorded.own, Protocol):
+        return _unknown(name, "this protocol can only take the very steps of a trace", fields)
+    with recorded.explained():
+        try:
+            fates = recorded.own.follow(recorded.trace.run, name)
+        except DepartureError as error:
+            return _unknown(name, error.reason, fields)
+    if again := [fate for fate in fates if fate.violated == name]:
+        brief, steps = f"still violates {name}", again[0].steps
+        lines = [f"the run {brief}, after {counted(steps, 'step')}"]
+        return ReplayAnswer(Exit.OK, {**fields, "violated_after": steps}, lines, brief, "violated")
+    if any(fate.violated for fate in fates):
+        return _unknown(name, "it now ends in an error of a method", fields)
+    if all(fate.doubt or fate.open_end for fate in fates):
+        return _unknown(name, fates[0].doubt or f"played on, {fates[0].open_end}", fields)
+    brief = f"no longer violates {name}"
+    lines = [f"the run {brief}", "other runs may violate it"]
+    return ReplayAnswer(Exit.VIOLATED, fields, lines, brief, "not violated")
 
 
 def _of_fate(fate: RunFate, fields: dict[str, object], *, has_other_rules: bool) -> ReplayAnswer:
@@ -118,14 +156,6 @@ def _compare(recorded: RecordedRun) -> DepartureError | None:
         except DepartureError as error:
             return error
     return None
-
-
-def _can_be_judged(recorded: RecordedRun, departure: DepartureError) -> TypeGuard[RecordedPoqiRun]:
-    """Return whether it is open if the events of a run that differs still violate its property."""
-    if not isinstance(recorded, RecordedPoqiRun) or isinstance(departure, CorrectedVerdictError):
-        return False
-    trace = recorded.trace
-    return trace.breach is not None and not trace.lacks_function and not trace.unknown_settings
 
 
 def _fields(recorded: RecordedRun, departure: DepartureError | None) -> dict[str, object]:

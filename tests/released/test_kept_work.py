@@ -113,10 +113,11 @@ def test_a_violation_of_todays_validity_keeps_its_name():
 def test_a_run_whose_verdict_was_corrected_says_so(name, reason, capsys, monkeypatch):
     monkeypatch.chdir(HERE / RELEASE_0_9)
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
-    assert main(["trace", "replay", f"{name}.itf.json"]) == 1
+    assert main(["trace", "replay", f"{name}.itf.json"]) == 3
     said = " ".join(capsys.readouterr().out.split())
     assert reason in said
-    assert "that verdict was corrected for today's verdict, check again: poqi check" in said
+    assert "that verdict was corrected" in said
+    assert "for today's verdict, check again: poqi check" in said
 
 
 def test_a_run_that_can_go_on_has_no_corrected_verdict():

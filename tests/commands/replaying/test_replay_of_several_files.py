@@ -86,20 +86,23 @@ def test_it_goes_on_after_a_rule_has_failed(replayed, monkeypatch) -> None:
 
 
 @pytest.mark.slow
-def test_a_property_that_was_not_checked_gets_no_verdict(replayed) -> None:
+def test_a_property_that_was_not_checked_gets_no_verdict(replayed, monkeypatch) -> None:
     Path("own").write_text(poqi_traces.write(played(execution("AAAA"), reaching(0))))
     shutil.copy(ROOT / "tests/released/c1434ea/ordered.itf.json", "old")
     status, lines = replayed("own old")
-    assert (status, lines[-1]) == (1, "2 files: 1 unchanged, 1 unknown")
+    assert (status, lines[-1]) == (1, "2 files: 1 unchanged, 1 different")
+    monkeypatch.setattr(rules.Thresholds, "quorum", 4)
+    status, lines = replayed("own split")
+    assert (status, "unknown" in lines[0]) == (3, True)
 
 
 @pytest.mark.slow
 def test_a_run_whose_verdict_was_corrected_is_not_judged_again(replayed) -> None:
     shutil.copy(HERE / RELEASE_0_9 / "ballots.itf.json", "ballots")
     status, lines = replayed("ballots split")
-    assert status == 1
+    assert status == 3
     assert lines[0].endswith("differs; unknown for termination")
-    assert "undetermined" not in json.loads("".join(replayed("ballots --json")[1]))
+    assert "undetermined" in json.loads("".join(replayed("ballots --json")[1]))
 
 
 def test_json_has_the_object_of_each_file_on_a_line(replayed) -> None:

@@ -40,6 +40,12 @@ def strict_majority(monkeypatch) -> None:
     monkeypatch.setattr(rules.Thresholds, "rejects", lambda self, votes: 2 * votes > self.nodes)
 
 
+@pytest.fixture
+def one_objection(monkeypatch) -> None:
+    """An edit with which a single vote rejects a primary."""
+    monkeypatch.setattr(rules.Thresholds, "rejects", lambda self, votes: votes > 0)
+
+
 def replayed(capsys, *words: str) -> tuple[int, str]:
     status = main(["trace", "replay", *words])
     return status, capsys.readouterr().out
@@ -47,9 +53,9 @@ def replayed(capsys, *words: str) -> tuple[int, str]:
 
 @pytest.mark.slow
 def test_an_edit_that_leaves_the_attack(larger_reward, capsys) -> None:
-    for options, status in ([], 1), (["--property", "agreement"], 0):
-        got, said = replayed(capsys, SPLIT, *options)
-        assert got == status
+    for options in [], ["--property", "agreement"]:
+        status, said = replayed(capsys, SPLIT, *options)
+        assert status == 0
         assert "differs from the protocol" in said
         assert "still violates agreement, after 30 steps" in said
         assert json.loads(replayed(capsys, SPLIT, *options, "--json")[1])["violated_after"] == 30
@@ -66,6 +72,32 @@ def test_an_edit_that_ends_the_attack(strict_majority, capsys) -> None:
         assert "node 2 no longer rejects view 0" in said
         assert "record it again" not in said
         assert json.loads(replayed(capsys, SPLIT, *options, "--json")[1])["violated_after"] is None
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("edit", "name", "bounds", "status", "words"),
+    [
+        ("larger_reward", "split", {}, 0, "still violates"),
+        ("strict_majority", "split", {}, 1, "no longer violates"),
+        ("one_objection", "deadlock", {"views": 1}, 3, "unknown"),
+    ],
+)
+def test_status_words_and_json_agree(edit, name, bounds, status, words, request, tmp_path, capsys):
+    stored = poqi_traces.read(FOLDER / f"{name}.itf.json")
+    broken, file = stored.violation.property, str(tmp_path / "run.json")
+    Path(file).write_text(
+        poqi_traces.write(poqi_traces.record(replace(stored.run, **bounds), broken))
+    )
+    request.getfixturevalue(edit)
+    for options in [], ["--property", broken], ["--profile", "paper"]:
+        for files in [file], [file, file]:
+            got, said = replayed(capsys, *files, *options)
+            assert (got, words in " ".join(said.split())) == (status, True)
+        got, said = replayed(capsys, file, *options, "--json")
+        fields = json.loads(said)
+        in_json = 3 if "undetermined" in fields else int(fields["violated_after"] is None)
+        assert got == in_json == status
 
 
 @pytest.mark.slow

@@ -228,7 +228,7 @@ class TestReplay:
         self, tmp_path: Path, capsys: pytest.CaptureFixture[str]
     ) -> None:
         path = edited(tmp_path, '"senders": {"#bigint": "6"}', '"senders": {"#bigint": "14"}')
-        assert main(["trace", "replay", str(path)]) == 1
+        assert main(["trace", "replay", str(path)]) == 0
         assert capsys.readouterr().out == (
             f"{path} differs from the protocol at step 9: "
             "the field log.commits[0].senders in the state of node 2 "

@@ -5,6 +5,7 @@ Tests of :mod:`poqi.checking.custom`, :mod:`poqi.checking.custom_report` and
 :mod:`poqi.replaying.replay_answer` do with such a run.
 """
 
+import json
 import sys
 from pathlib import Path
 
@@ -63,7 +64,40 @@ def test_a_replay_names_the_file_that_it_runs_and_sees_an_edit(poqi) -> None:
     assert (status, err.startswith("running the protocol in lamp.py")) == (0, True)
     Path("green.py").write_text(PROTOCOL.replace('"red"', '"green"'))
     status, out, _ = poqi("trace replay run.json --protocol green.py")
-    assert (status, "step 1" in out) == (1, True)
+    assert (status, "step 1" in out) == (0, True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("old", "new", "status", "words"),
+    [
+        ('"red"', '"green"', 0, "still violates lit"),
+        ('"red"', "None", 1, "no longer violates lit"),
+        ("is not None", '== "blue"', 1, "no longer violates lit"),
+        ('"red"', "1 / 0", 3, "unknown"),
+        ("def lights", "def shines", 3, "unknown"),
+    ],
+)
+def test_the_status_after_an_edit_is_the_fate_of_the_run(old, new, status, words, poqi) -> None:
+    poqi("check lamp.py --trace run.json")
+    Path("edited.py").write_text(PROTOCOL.replace(old, new))
+    for files in "run.json", "run.json run.json":
+        got, out, _ = poqi(f"trace replay {files} --protocol edited.py")
+        assert (got, words in out) == (status, True)
+    fields = json.loads(poqi("trace replay run.json --protocol edited.py --json")[1])
+    assert fields["violated_after"] == (1 if status == 0 else None)
+    assert ("undetermined" in fields) == (status == 3)
+
+
+@pytest.mark.slow
+def test_an_edit_that_only_delays_a_deadlock_leaves_it(poqi) -> None:
+    stuck = PROTOCOL.replace("never=", "in_the_end=").replace("is not None", '== "blue"')
+    Path("stuck.py").write_text(stuck)
+    assert poqi("check stuck.py --trace run.json")[0] == 1
+    for last, status, steps in ("green", 0, 2), ("blue", 1, None):
+        Path(f"{last}.py").write_text(stuck.replace('"red"', f'"{last}" if self.colour else "red"'))
+        got, out, _ = poqi(f"trace replay run.json --protocol {last}.py --json")
+        assert (got, json.loads(out)["violated_after"]) == (status, steps)
 
 
 @pytest.mark.slow
