@@ -57,10 +57,10 @@ COMMANDS = (
     "check -n 4 -f 1",
     "check -n 4 -f 1 --samples 2 --network rounds --trace out.itf.json",
     "check -n 4 -f 1 --profile literal",
-    "check -n 4 -f 1 --network asynchronous",
-    "check -n 4 -f 1 --network lossy --losses 1 --max-seconds 60",
+    "check -n 4 -f 1 --samples 1 --network asynchronous",
+    "check -n 4 -f 1 --samples 1 --network lossy --losses 1 --max-seconds 60",
     "check -n 5 -f 1 --network rounds --predictions ?AABB --views 1 --property agreement",
-    "check -n 7 -f 2 --labels 3",
+    "check -n 7 -f 2 --samples 1 --network asynchronous --labels 3",
     "check -n 4 -f 1 --profile hardened",
     "compare --paper",
     "compare --paper -n 7 -f 2",
@@ -107,8 +107,8 @@ CHANGES = {
 
 NEARBY = (
     *(f"{REFERENCE} --profile {name} {change}" for name in CHANGES for change in CHANGES[name]),
-    f"check -n 4 -f 1 {LOSSY}",
-    f"check -n 4 -f 1 --profile synchronous {LOSSY}",
+    f"check -n 4 -f 1 --samples 1 {LOSSY}",
+    f"check -n 4 -f 1 --samples 1 --profile synchronous {LOSSY}",
     "check -n 4 -f 1 --profile literal",
     "check -n 5 -f 1 --reading quorum=intersecting",
     "check -n 3 -f 1 --profile hardened",
@@ -266,8 +266,7 @@ def count_quick_questions(unit_python: str, questions: Sequence[str]) -> None:
             after = time_unit().cpu
             unit, before = (before + after) / 2, after
             report = json.loads(timing.printed)
-            results = report["results"] + report.get("four_properties", {}).get("results", [])
-            undetermined = sum(result["verdict"] == "undetermined" for result in results)
+            undetermined = sum(result["verdict"] == "undetermined" for result in report["results"])
             quick += not undetermined and timing.cpu <= MOST_TIMES * unit
             cells = f"{unit:8.1f}{timing.cpu / unit:7.1f}{undetermined:6}"
             print(f"{cells}  poqi {arguments}", flush=True)

@@ -59,6 +59,7 @@ QUESTIONS = {
         1,
         ("agreement", "termination"),
         readings=("timeout=vote", "own_vote=returned"),
+        samples=1,
         abstract=("rewards", "heard"),
     ),
 }

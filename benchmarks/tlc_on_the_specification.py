@@ -117,7 +117,8 @@ def _time_tlc_with(case: Case, java_options: Sequence[str]) -> tuple[str, int, f
 
 def time_check(case: Case) -> tuple[str, float]:
     """Return the verdict of ``poqi check``, and its CPU seconds."""
-    command = f"check -f 1 {case.options} --property agreement --workers 1 --json"
+    command = f"check -f 1 {case.options} --network asynchronous --property agreement"
+    command += " --workers 1 --json"
     with TemporaryDirectory() as folder:
         compile_bytecode(sys.executable, command, folder)
         timing = time_command(sys.executable, command, folder)

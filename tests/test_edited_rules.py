@@ -61,7 +61,10 @@ def test_a_rule_that_orders_labels(tmp_path: Path) -> None:
         ("def on_preprepare", "message.label == label_of(own)", "message.label <= label_of(own)"),
         ("def on_prepare", "valid = label == node.label", "valid = label <= node.label"),
     )
-    found = answered(tmp_path, "--byzantine 0 -n 3 -f 1 --views 1 --property unanimity")
+    found = answered(
+        tmp_path,
+        "--byzantine 0 -n 3 -f 1 --samples 1 --network asynchronous --views 1 --property unanimity",
+    )
     (unanimity,) = found["results"]
     assert (unanimity["verdict"], unanimity["predictions"]) == ("violated", "?BB")
     assert "do not treat all labels, nodes or views alike" in found["notes"][0]
@@ -94,7 +97,10 @@ def test_a_reward_that_depends_on_the_path_through_a_view(tmp_path: Path) -> Non
     """A node can decide with or without its own prepare; only in the first case it now pays."""
     if_prepared = "def reward_primary", "not node.state.decided", "bool(node.log.prepared)"
     copy_with(tmp_path, "protocols/published.py", if_prepared)
-    question = "-n 4 -f 1 --byzantine none --predictions AAAB,AAAA --property reward-consistency"
+    question = (
+        "-n 4 -f 1 --network asynchronous --byzantine none --predictions AAAB,AAAA "
+        "--property reward-consistency"
+    )
     found = answered(tmp_path, f"{question} --workers 1")
     assert found["results"][0]["verdict"] == "violated"
     assert any("two paths to one end of a view differ" in note for note in found["notes"])
@@ -146,6 +152,6 @@ def test_a_broken_premise_of_the_views_leaves_the_answer_to_a_plain_search(
     edit: tuple[str, str, str], question: str, premise: str, tmp_path: Path
 ) -> None:
     copy_with(tmp_path, "protocols/published.py", edit)
-    found = answered(tmp_path, f"-n 3 -f 1 {question} --workers 1")
+    found = answered(tmp_path, f"-n 3 -f 1 --network asynchronous {question} --workers 1")
     assert found["results"][0]["verdict"] == "violated"
     assert any(premise in note for note in found["notes"])

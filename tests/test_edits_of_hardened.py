@@ -40,7 +40,7 @@ from tests.checker.helpers.edited_functions import edit
 from tests.test_edited_rules import answered, copy_with, edit_file
 
 FOUR, WORK = Config(4, 1, HARDENED), 10**9
-ASK = "-n 4 -f 1 --profile hardened --property"
+ASK = "-n 4 -f 1 --profile hardened --samples 1 --property"
 FILE = "protocols/hardened.py"
 
 OWN_LEADER = "node.config.leader(node.state.sample, node.state.ballots.ballot)"
@@ -154,7 +154,7 @@ def test_a_node_may_count_only_a_commit_that_it_may_sign(monkeypatch):
 @pytest.mark.slow  # Runs a proof.
 def test_the_richest_node_may_lead_but_gets_no_certificate(monkeypatch):
     lead(monkeypatch, BY_RANK)
-    found = poqi.check(4, 1, profile="hardened", properties=["agreement", "termination"], workers=1)
+    found = poqi.check(4, 1, ["agreement", "termination"], profile="hardened", workers=1)
     assert found.holds
     assert "proof (z3)" in str(found)
     with pytest.raises(ValueError, match="reads the rewards outside of compute_outcome"):
@@ -199,10 +199,9 @@ def test_steps_that_read_rewards_are_played_for_six_samples(tmp_path):
     """A node that is well ahead of all others no longer hands in its prediction."""
     lazy = "    if node.reward > min(node.state.rewards) + 2:\n        return\n    node.applies("
     copy_with(tmp_path, FILE, ("def _hand_in", "    node.applies(", lazy))
-    (result,) = answered(tmp_path, f"{ASK} termination")["results"]
-    beyond = result["violated_with_more_samples"]
-    assert (result["verdict"], beyond["samples"]) == ("undetermined", 6)
-    assert run_with(tmp_path, *shlex.split(beyond["command"]), "--workers", "1").status == 1
+    (result,) = answered(tmp_path, "-n 4 -f 1 --profile hardened --property termination")["results"]
+    assert result["summary"] == "violated with 6 samples"
+    assert run_with(tmp_path, *shlex.split(result["command"]), "--workers", "1").status == 1
 
 
 @pytest.mark.slow  # Checks an edited copy of the core.

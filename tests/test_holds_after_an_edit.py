@@ -19,7 +19,7 @@ from tests.soaking import in_soak, scaled
 from tests.test_edited_rules import answered, copy_with, edit_file
 
 ROUNDS = "--profile synchronous --network rounds --samples 2 --property"
-BALLOTS = "--profile hardened -n 4 -f 1 --property"
+BALLOTS = "--profile hardened -n 4 -f 1 --samples 1 --property"
 UNSIGNED = "protocols/broadcast.py", ("def on_message", " | 1 << state.node", "")
 UNCHECKED = "protocols/hardened.py", ("def _on_proposal", "if not is_valid_evidence(", "if not (")
 
@@ -28,20 +28,20 @@ UNCHECKED = "protocols/hardened.py", ("def _on_proposal", "if not is_valid_evide
 @pytest.mark.parametrize(
     ("edit", "question"),
     [
-        (UNSIGNED, f"-n 4 -f 1 {ROUNDS} agreement"),
-        (UNSIGNED, f"-n 7 -f 2 {ROUNDS} evidence-agreement"),
+        (UNSIGNED, f"-n 4 -f 1 --samples 1 {ROUNDS} agreement"),
+        (UNSIGNED, f"-n 7 -f 2 --samples 1 {ROUNDS} evidence-agreement"),
         (UNCHECKED, f"{BALLOTS} decided-validity"),
         (
             (
                 "protocols/outcome_from_evidence.py",
                 ("def settle", "=outcome.", "=node.id % 2 and state.rewards or outcome."),
             ),
-            f"-n 4 -f 1 {ROUNDS} reward-consistency",
+            f"-n 4 -f 1 --samples 1 {ROUNDS} reward-consistency",
         ),
         *in_soak(
             (
                 ("protocols/hardened.py", ("def on_message", "sample != state", "sample > state")),
-                f"{BALLOTS} agreement --samples 2",
+                "--profile hardened -n 4 -f 1 --samples 2 --property agreement",
             )
         ),
     ],
@@ -90,7 +90,10 @@ def test_liars_speak_for_others_if_edited_rules_let_them(tmp_path: Path) -> None
     edit_file(
         tmp_path, "protocols/published.py", ("def on_commit", "message.node == node.id", "False")
     )
-    found = answered(tmp_path, "-n 3 -f 1 --predictions ?AB --views 1 --property agreement")
+    found = answered(
+        tmp_path,
+        "-n 3 -f 1 --network asynchronous --predictions ?AB --views 1 --property agreement",
+    )
     assert found["verdict"] == "violated"
     assert "nodes that may not send them" in found["notes"][0]
 
@@ -101,14 +104,14 @@ def test_validity_of_the_broadcast_is_evaluated(tmp_path: Path) -> None:
     wrong = "def _validity_of_broadcast", "!= label", "!= label or len(evidence) == 2"
     copy_with(tmp_path, "properties.py", wrong)
     found = answered(
-        tmp_path, "-n 3 -f 1 --profile synchronous --network rounds --property validity"
+        tmp_path, "-n 3 -f 1 --samples 1 --profile synchronous --network rounds --property validity"
     )
     assert found["verdict"] == "violated"
 
 
 @pytest.mark.slow  # Checks an edited copy of the core.
 def test_an_edit_does_not_get_the_cached_result_of_other_code(tmp_path: Path) -> None:
-    question = "-n 3 -f 1 --profile synchronous --network rounds --property agreement"
+    question = "-n 3 -f 1 --samples 1 --profile synchronous --network rounds --property agreement"
     copy_with(tmp_path / "before", UNSIGNED[0])
     copy_with(tmp_path / "after", *UNSIGNED)
     assert answered(tmp_path / "before", question)["verdict"] == "holds"
@@ -175,7 +178,7 @@ def test_a_refuted_step_voids_the_proof_for_every_property(tmp_path: Path) -> No
 COUNTER = "class NodeState", "\n\nEMPTY_LOG", "    time_outs: int = 0\n\n\nEMPTY_LOG"
 CHANGES = "        _change_ballot(node, event.ballot + 1)"
 COUNTS = "        node.state = node.state._replace(time_outs=node.state.time_outs + 1)\n"
-SMALL = "--profile hardened -n 2 -f 0 --property agreement"
+SMALL = "--profile hardened -n 2 -f 0 --samples 1 --property agreement"
 
 
 def with_counter(folder: Path, *edits: tuple[str, str, str]) -> None:
@@ -264,7 +267,7 @@ def test_a_safe_step_outside_the_proof_stays_undetermined(tmp_path: Path) -> Non
     """Peers refuse a lock with too few signers, and a decision still takes a quorum of commits."""
     hasty = "def _count_prepare", "node.config.quorum", "node.config.quorum - 2 * (log.ballot > 7)"
     copy_with(tmp_path, HARDENED, hasty)
-    size = scaled(ci="-n 2 -f 0", soak="-n 4 -f 1")
+    size = scaled(ci="-n 2 -f 0", soak="-n 4 -f 1") + " --samples 1"
     found = answered(tmp_path, f"--profile hardened {size} --property agreement")
     assert found["verdict"] == "undetermined"
     assert "the proof does not cover these rules" in found["notes"][0]

@@ -20,7 +20,7 @@ from tests.checker.helpers.check_command import report
 from tests.checker.helpers.edited_functions import edit
 from tests.test_edited_rules import CORE, copy_with
 
-SMALL = "-n 3 -f 1 --views 1 --network rounds --engine plain --property agreement"
+SMALL = "-n 3 -f 1 --samples 1 --views 1 --network rounds --engine plain --property agreement"
 LINE = "    label = label_of(final)\n"
 
 
@@ -85,7 +85,7 @@ def test_the_command_names_the_edited_line(anchor, old, new, event, tmp_path: Pa
 
 @pytest.mark.slow
 def test_a_limit_suggests_a_case_that_can_be_checked(monkeypatch) -> None:
-    asked = f"{SMALL} --workers 1 --byzantine 1 --samples 1"
+    asked = f"{SMALL} --workers 1 --byzantine 1"
     assert not any("--predictions" in note for note in report(f"{asked} --max-states 3")["notes"])
     edit(monkeypatch, published, "_count_commit", LINE, f"{LINE}    assert label >= 0\n")
     notes = report(f"{asked} --max-states 3")["notes"]

@@ -39,8 +39,8 @@ class Mutant(NamedTuple):
     """The options for ``poqi check``, or the test that must fail, as ``test_file.py::test``."""
 
 
-PUBLISHED = "-n 4 -f 1 --predictions ?AAB --views 1"
-SPLIT = "-n 4 -f 1 --predictions AAB? --views 1"
+PUBLISHED = "-n 4 -f 1 --network asynchronous --predictions ?AAB --views 1"
+SPLIT = "-n 4 -f 1 --network asynchronous --predictions AAB? --views 1"
 HONEST = "-n 4 -f 1 --predictions AAAA --network rounds"
 REJECTED = "-n 4 -f 1 --predictions ABBB --network rounds"
 HARDENED = "--profile hardened -n 4 -f 1 --predictions ?AAB --property evidence-agreement"
@@ -119,7 +119,8 @@ MUTANTS = (
         "def _count_commit",
         "has_quorum and label not in node.log.decided",
         "has_quorum",
-        "-n 4 -f 1 --byzantine none --predictions AAAA --views 1 --reading stop_after_decision=no",
+        "-n 4 -f 1 --network asynchronous --byzantine none --predictions AAAA --views 1 "
+        "--reading stop_after_decision=no",
     ),
     Mutant(
         "a node forgets its own label of a conflict sample",
@@ -175,7 +176,8 @@ MUTANTS = (
         "def on_other_view",
         "node.label not in (None, message.label)",
         "node.label == message.label",
-        "-n 2 -f 0 --predictions AA,AA,AA --reading quorum=majority --reading other_view=vote",
+        "-n 2 -f 0 --network asynchronous --predictions AA,AA,AA --reading quorum=majority "
+        "--reading other_view=vote",
     ),
     Mutant(
         "a node's own commit never returns to it",

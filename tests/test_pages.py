@@ -364,13 +364,6 @@ def test_the_commands_on_a_page_are_understood(page: str, monkeypatch: pytest.Mo
         assert main(arguments) == 0, arguments
 
 
-@pytest.mark.parametrize("page", ["README.md", *(f"docs/guide/{name}.md" for name in GUIDES)])
-def test_an_example_that_checks_a_property_states_its_samples(page: str) -> None:
-    """With the default of one sample, agreement holds, and a reader would miss the finding."""
-    checks = [{*words} for words in commands_on(page) if "--property" in words]
-    assert [words for words in checks if not words & {"--samples", "--predictions"}] == []
-
-
 def test_the_pages_that_the_code_names_exist() -> None:
     folders = (
         "poqi",

@@ -50,9 +50,9 @@ def _one_sample(tmp_path, monkeypatch):
             ("certify SCORES -f 1 --verbose --html page.html", 0),
             ("robustness SCORES", 0),
             ("experiment SCORES", 0),
-            ("check -n 1 -f 0 --samples 1 --labels 1 --verbose", 0),
+            ("check -n 1 -f 0 --network asynchronous --samples 1 --labels 1 --verbose", 0),
             ("check -n 4 -f 1 --samples 1 --predictions A", 2),
-            ("simulate -n 1 -f 0 --samples 1 --runs 1 --seed 0", 3),
+            ("simulate -n 1 -f 0 --network asynchronous --samples 1 --runs 1 --seed 0", 3),
         ),
     ],
 )

@@ -91,7 +91,7 @@ def test_some_verdicts_break_and_some_hold_in_every_profile_and_network() -> Non
     for command, found in verdicts_in(EXPECTED).items():
         words = command.split()
         profile = words[words.index("--profile") + 1] if "--profile" in words else "paper"
-        network = words[words.index("--network") + 1] if "--network" in words else "asynchronous"
+        network = words[words.index("--network") + 1] if "--network" in words else "rounds"
         for name, verdict in found.items():
             verdicts[profile, network, verdict.split()[0]] += 1
             if verdict == "undetermined":

@@ -325,7 +325,9 @@ def test_without_time_check_answers_neither_yes_nor_no() -> None:
 def test_a_counterexample_is_shown_and_saved(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    result = poqi.check(4, 1, ["agreement", "termination"], predictions="?AAB", views=1)
+    result = poqi.check(
+        4, 1, ["agreement", "termination"], predictions="?AAB", views=1, network="asynchronous"
+    )
     assert result.holds is False
     assert list(result.counterexamples) == ["termination"]
     shown = result.counterexample

@@ -2,21 +2,15 @@
 
 import pickle
 import re
-import warnings
 from base64 import b64decode
-from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
 import poqi
 import poqi_traces
-from poqi.checking import default_check
-from poqi.checking.requests import CheckRequest
 from poqi.main import main
-from poqi_checker.question import properties_named
 from poqi_traces import OwnTrace, ToldRun, ToldStep
-from tests.checker.helpers.partial_answers import found, holding
 
 EXAMPLE = sorted((Path(__file__).parents[2] / "traces" / "examples").glob("*.itf.json"))[0]
 
@@ -26,60 +20,26 @@ def picture_in(page: str) -> str:
     return b64decode(picture).decode()
 
 
-def check_quietly(nodes: int, faults: int) -> poqi.CheckResult:
-    with warnings.catch_warnings(action="ignore"):
-        return poqi.check(nodes, faults)
-
-
-@pytest.fixture
-def ask_beside_the_four(monkeypatch):
-    """Return a function that lets the four hold, and names the properties below them."""
-    answer, build = default_check.answer, CheckRequest.build_question
-
-    def let_the_four_hold(question, *others):
-        if question.samples == 1:
-            return answer(question, *others)
-        return found(question, results=tuple(holding(one.name) for one in question.properties))
-
-    def patch(names: str) -> None:
-        asked = properties_named([names])
-        monkeypatch.setattr(default_check, "answer", let_the_four_hold)
-        monkeypatch.setattr(
-            CheckRequest, "build_question", lambda one: replace(build(one), properties=asked)
-        )
-
-    return patch
-
-
 @pytest.mark.slow  # Runs searches.
 @pytest.mark.parametrize(
-    ("size", "below", "name", "samples"),
-    [
-        ((2, 0), None, "agreement", 2),
-        ((2, 0), "view-consistency,agreement", "agreement", 1),
-        ((4, 1), "termination,agreement", "agreement", 2),  # A random run with a second sample.
-    ],
+    ("size", "names"),
+    [((2, 0), ()), ((2, 0), ("view-consistency", "agreement")), ((4, 1), ())],
 )
-def test_the_counterexample_is_the_run_that_the_command_saves(
-    size, below, name, samples, ask_beside_the_four, tmp_path
-) -> None:
-    if below is not None:
-        ask_beside_the_four(below)
+def test_the_counterexample_is_the_run_that_the_command_saves(size, names, tmp_path) -> None:
     file = tmp_path / "run.json"
-    main(["check", "-n", str(size[0]), "-f", str(size[1]), "--workers", "1", "--trace", str(file)])
-    result = pickle.loads(pickle.dumps(check_quietly(*size)))
+    options = [f"--property={name}" for name in names] + ["--workers", "1", "--trace", str(file)]
+    main(["check", "-n", str(size[0]), "-f", str(size[1]), *options])
+    result = pickle.loads(pickle.dumps(poqi.check(*size, names)))
     trace = result.counterexample.trace
-    assert re.search(r"^([a-z-]+)  .*\bviolated", str(result), re.M)[1] == name
-    assert (trace.violation.property, len(trace.run.predicted)) == (name, samples)
+    assert re.search(r"^([a-z-]+)  .*\bviolated", str(result), re.M)[1] == "agreement"
+    assert (trace.violation.property, len(trace.run.predicted)) == ("agreement", 2)
     assert trace.run == poqi_traces.read(file).run
     assert picture_in(result._repr_html_()) == poqi_traces.svg(trace)
 
 
 @pytest.mark.slow  # Runs searches.
-def test_a_result_that_holds_has_no_counterexample(ask_beside_the_four) -> None:
-    ask_beside_the_four("agreement")
-    result = check_quietly(4, 1)
-    assert "a random run violates" in str(result)
+def test_a_result_that_holds_has_no_counterexample() -> None:
+    result = poqi.check(4, 1, "agreement", samples=1)
     assert (result.holds, result.counterexample) == (True, None)
     assert "<img" not in result._repr_html_()
 

@@ -20,7 +20,9 @@ from tests.selection import as_slow
 
 VOTES = [[0, 1, 1, 0], [0, 1, 0, 0], [0, 1, 1, 1], [1, 1, 1, 0]]
 CALLS = {
-    "simulate": lambda: poqi.simulate(4, 1, "integrity", runs=30, seed=1, workers=2),
+    "simulate": lambda: poqi.simulate(
+        4, 1, "integrity", runs=30, seed=1, workers=2, samples=1, network="asynchronous"
+    ),
     "check": lambda: poqi.check(
         3, 1, "integrity", fault="silence", samples=2, network="rounds", engine="full", workers=2
     ),

@@ -200,7 +200,15 @@ def test_a_witness_is_true_only_if_no_liar_can_do_damage():
 
 @pytest.mark.slow
 def test_the_command_in_a_counterexample_asks_the_same(capsys):
-    result = poqi.check(4, 1, "termination", predictions="?AAB", views=1, readings="check_final=no")
+    result = poqi.check(
+        4,
+        1,
+        "termination",
+        predictions="?AAB",
+        views=1,
+        readings="check_final=no",
+        network="asynchronous",
+    )
     assert main([*shlex.split(result.counterexample.trace.origin.command)[1:], "--json"]) == 1
     assert json.loads(capsys.readouterr().out)["scope"] == result.scope
 
@@ -258,7 +266,10 @@ def test_a_result_is_true_only_if_all_holds():
         (poqi.check(4, 1, **small), "violated: termination"),
         (asked, "violated: termination"),
         (poqi.check(4, 1, "agreement", max_seconds=0), "undetermined: agreement"),
-        (poqi.simulate(4, 1, "agreement", runs=2, seed=0), "undetermined: agreement"),
+        (
+            poqi.simulate(4, 1, "agreement", runs=2, seed=0, samples=1, network="asynchronous"),
+            "undetermined: agreement",
+        ),
         (lit.check(), "violated: dark"),
         (lit.simulate(9), "violated: dark"),
         (fine.check(budget=Budget(states=1)), "undetermined: gone"),

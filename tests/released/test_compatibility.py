@@ -64,8 +64,13 @@ def test_the_exit_statuses_are_those_of_the_code() -> None:
 
 
 REPORTS = {
-    "check": "-n 4 -f 1 --predictions ?AAB --views 1 --profile literal --property agreement",
-    "simulate": "-n 4 -f 1 --runs 1 --workers 1 --property integrity",
+    "check": (
+        "-n 4 -f 1 --network asynchronous --predictions ?AAB --views 1 --profile literal "
+        "--property agreement"
+    ),
+    "simulate": (
+        "-n 4 -f 1 --samples 1 --network asynchronous --runs 1 --workers 1 --property integrity"
+    ),
     "prove": "--only quorums-meet",
     "evaluate": f"--outputs {OUTPUTS} --samples 3",
     "certify": f"-f 1 --outputs {OUTPUTS} --samples 2 --workers 1 --profile paper",

@@ -10,7 +10,10 @@ from poqi.main import main
 from poqi_checker.question import Question
 from poqi_custom.examples import two_phase_commit
 
-CHECK = "check -n 3 -f 1 --predictions AA? --views 1 --property agreement --workers 1"
+CHECK = (
+    "check -n 3 -f 1 --network asynchronous --predictions AA? --views 1 "
+    "--property agreement --workers 1"
+)
 FORMER = re.compile(r"\b(full|composed|compositional|state_sets|monolithic)\b")
 
 SEARCHES = pytest.mark.parametrize(

@@ -44,6 +44,7 @@ def asked(profile: str, network: str, names: str, readings: dict | None = None, 
     if "predictions" in more:
         more["predictions"] = parse_patterns(more["predictions"])
         more["samples"] = len(more["predictions"])
+    more = {"samples": 1} | more
     rules = with_changes(PROFILES[profile], readings or {})
     entries = properties_named([names])
     question = Question(4, 1, rules, network=network, properties=entries, drawn=True, **more)

@@ -108,7 +108,14 @@ def test_a_slide_has_an_arrow_with_a_label_for_each_message_that_matters(name: s
 
 @pytest.mark.slow  # Runs a search.
 def test_two_lies_look_different_and_fit_a_slide() -> None:
-    result = poqi.check(nodes=5, faults=1, predictions="?AABB", views=1, properties="agreement")
+    result = poqi.check(
+        nodes=5,
+        faults=1,
+        predictions="?AABB",
+        views=1,
+        properties="agreement",
+        network="asynchronous",
+    )
     root = ElementTree.fromstring(result.counterexample.svg())
     assert numbers(root, "width", "height") == (1280, 720)
     names = {numbers(text, "y")[0]: text.text for text in of_class(root, "node")}

@@ -65,6 +65,7 @@ def test_a_renamed_message_is_about_the_new_number_of_its_view() -> None:
 
 def asked(name: str, nodes: int, faults: int, profile: str = "paper", **more: object) -> Question:
     readings = replace(PROFILES[profile], **more.pop("readings", {}))
+    more = {"samples": 1, "network": "asynchronous"} | more
     return Question(nodes, faults, readings, properties=(property_named(name),), drawn=True, **more)
 
 
@@ -139,7 +140,18 @@ def test_what_the_command_has_fixed_stays(command: str, keeps_predictions: bool)
 def test_a_check_shows_a_run_with_the_predictions_that_were_asked(tmp_path: Path) -> None:
     """Shrinking renames nodes to drop a view, which must not move their predictions."""
     path = tmp_path / "run.itf.json"
-    question = ["-n", "4", "-f", "1", "--predictions", "BAA?", "--property", "view-consistency"]
+    question = [
+        "-n",
+        "4",
+        "-f",
+        "1",
+        "--network",
+        "asynchronous",
+        "--predictions",
+        "BAA?",
+        "--property",
+        "view-consistency",
+    ]
     assert main(["check", *question, "--first", "--trace", str(path)]) == 1
     trace = poqi_traces.read(path)
     assert trace.run.predicted == ({0: 1, 1: 0, 2: 0},)

@@ -5,6 +5,7 @@ import shlex
 from contextlib import redirect_stderr, redirect_stdout
 from io import StringIO
 from typing import Any
+from unittest.mock import patch
 
 from poqi.main import main
 
@@ -22,3 +23,15 @@ def refusal(options: str) -> str:
         assert main(["check", *shlex.split(options)]) == 2
     (line,) = printed.getvalue().splitlines()
     return line
+
+
+def run_command(command: str) -> tuple[int, str, str]:
+    """Return the status, stdout and stderr of a command, which may begin with ``poqi``."""
+    words = shlex.split(command.removeprefix("poqi "))
+    with (
+        redirect_stdout(StringIO()) as out,
+        redirect_stderr(StringIO()) as err,
+        patch("sys.argv", ["poqi", *words]),  # A trace stores this.
+    ):
+        status = main([*words, "--workers", "1"])
+    return status, out.getvalue(), err.getvalue()

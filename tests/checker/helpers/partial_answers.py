@@ -20,6 +20,7 @@ def asked(names="agreement", readings=PAPER, nodes=4, faults=1, case=None, **opt
     """Return a question; ``case`` has its predictions, such as ``?AAB,?ABB``."""
     if case is not None:
         options |= {"predictions": parse_patterns(case), "samples": 1 + case.count(",")}
+    options = {"samples": 1, "network": "asynchronous"} | options
     return Question(nodes, faults, readings, properties=properties_named([names]), **options)
 
 

@@ -15,8 +15,7 @@ from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.adversary.planned_evidence import play_evidence
 from poqi_checker.poqi_protocol.conformance import explanation
-from poqi_checker.poqi_protocol.planner import edited_outcome, proof, termination
-from poqi_checker.poqi_protocol.planner.directed import RandomRuns
+from poqi_checker.poqi_protocol.planner import edited_outcome, proof
 from poqi_checker.poqi_protocol.planner.searches import with_true_symmetry
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.search_of_evidence import walks
@@ -27,32 +26,14 @@ from poqi_core.properties import Property, Violation
 from poqi_core.protocols import outcome_from_evidence
 from poqi_core.readings import HARDENED, SYNCHRONOUS
 from tests.checker.helpers.edited_functions import edit
+from tests.checker.helpers.edited_outcomes import at_the_end, before_the_vote, take_steps_as_proved
 
 CHECK = "check -n 4 -f 1 --profile hardened --workers 1"
-WINNER = "winner = plurality(labels, support, [parts[node] for node in nodes])"
 
 
 @pytest.fixture
 def proved_steps(monkeypatch):
-    for module in proof, termination:
-        monkeypatch.setattr(module, "step_against_agreement", lambda *_: None)
-    for module in proof, termination, explanation:
-        monkeypatch.setattr(module, "proved_config", lambda config: config)
-    monkeypatch.setattr(termination, "missed_duty", lambda *_: None)
-    for module in edited_outcome, explanation:
-        monkeypatch.setattr(module, "read_rewards", lambda _: False)
-    monkeypatch.setattr(RandomRuns, "play", lambda *_: None)
-    monkeypatch.setattr(walks, "_WORK", 600)
-
-
-def before_the_vote(monkeypatch, *lines):
-    new = "\n            ".join([*lines, WINNER])
-    edit(monkeypatch, outcome_from_evidence, "_decide_by_plurality", WINNER, new)
-
-
-def at_the_end(monkeypatch, line):
-    last = "return facts, view"
-    edit(monkeypatch, outcome_from_evidence, "_decide_by_plurality", last, f"{line}\n    {last}")
+    take_steps_as_proved(monkeypatch)
 
 
 def checked(capsys, options):
@@ -118,7 +99,7 @@ def test_a_walk_finds_a_violation_before_any_proof(monkeypatch, proved_steps):
     ],
 )
 def test_no_walk_goes_beyond_the_lies_or_the_engine_that_were_asked(options, is_walked):
-    question = Question(4, 1, HARDENED, **options)
+    question = Question(4, 1, HARDENED, samples=1, **options)
     assert (edited_outcome.obstacle_to_walks(question, question.properties[0]) is None) == is_walked
 
 
@@ -151,7 +132,7 @@ class TestWithProvedSteps:
 
     def test_any_python_keeps_the_proof_of_agreement(self, monkeypatch, capsys):
         at_the_end(monkeypatch, "parts[:] = [round(part ** 0.99) for part in parts]")
-        results, found = results_of(capsys, "--property agreement,termination")
+        results, found = results_of(capsys, "--samples 1 --property agreement,termination")
         assert results["agreement"]["method"] == "proof (z3)"
         assert (results["termination"]["method"], results["termination"]["summary"]) == (
             "search of outcomes",
@@ -180,26 +161,6 @@ class TestWithProvedSteps:
             assert result.method_in_words == "search of outcomes"
             assert violates(result.run, entry)
 
-    def test_a_late_violation_is_shown_with_its_command(self, monkeypatch, capsys, tmp_path):
-        rich = "next((own for n, own in zip(nodes, labels) if parts[n] >= 3 * PARTS), ABSTAINS)"
-        before_the_vote(
-            monkeypatch, f"if (said := {rich}) != ABSTAINS: labels = (said,) * len(nodes)"
-        )
-        trace = tmp_path / "late.itf.json"
-        status, out, _ = checked(capsys, f"--property decided-validity --trace {trace}")
-        assert status == 0
-        assert out.endswith(
-            "With 1 sample, 1 holds (status 0). With 3 samples, a random run violates "
-            "decided-validity."
-        )
-        assert "decided-validity" in trace.read_text()
-        _, out, err = checked(capsys, "--property decided-validity --samples 2 --json")
-        (result,) = json.loads(out)["results"]
-        beyond = result["violated_with_more_samples"]
-        assert (result["verdict"], beyond["samples"]) == ("holds", 3)
-        assert "warning: with 3 samples, decided-validity is violated" in err
-        assert checked(capsys, beyond["command"].removeprefix("poqi "))[0] == 1
-
     @pytest.mark.parametrize(
         ("line", "proved", "walked"),
         [
@@ -215,12 +176,16 @@ class TestWithProvedSteps:
             ),
         ],
     )
-    def test_a_late_flaw_is_shown_and_bounds_termination(
+    def test_a_late_flaw_is_shown_and_leaves_termination_undetermined(
         self, line, proved, walked, monkeypatch, capsys
     ):
         at_the_end(monkeypatch, f"total = sum(parts)\n    {line}")
-        results, found = results_of(capsys, "--property termination")
+        results, found = results_of(capsys, "--samples 1 --property termination")
         assert results["termination"]["summary"].endswith("for one sample and 2 labels")
+        assert walked not in str(found)
+        results, found = results_of(capsys, "--property termination")
+        assert found["verdict"] == results["termination"]["verdict"] == "undetermined"
+        assert walked in results["termination"]["reason"]
         assert proved in found["notes"][0]
         assert walked in found["notes"][1]
         status, out, _ = checked(capsys, found["notes"][1].splitlines()[-1].split("poqi ")[1])
@@ -235,7 +200,7 @@ class TestWithProvedSteps:
             monkeypatch.setattr(module, "read_rewards", lambda _: is_read)
         kept = "tuple(one for one in after if view < 2 or one > 1)"
         edit(monkeypatch, outcome_from_evidence, "compute_outcome", "tuple(after)", kept)
-        results, found = results_of(capsys, "--property agreement,termination")
+        results, found = results_of(capsys, "--samples 1 --property agreement,termination")
         method = "search of outcomes" if is_read else "proof (z3)"
         assert (results["agreement"]["verdict"], results["agreement"]["method"]) == (
             "holds",
@@ -243,12 +208,13 @@ class TestWithProvedSteps:
         )
         assert results["termination"]["method"] == "search of outcomes"
         assert ("as long as each node has a reward" in found["scope"]) == is_read
-        assert "the outcome loses the reward of a node" in found["notes"][1]
+        late = results_of(capsys, "--property agreement,termination")[1]
+        assert "the outcome loses the reward of a node" in late["notes"][1]
         agreement = results_of(capsys, "--property agreement --samples 2")[0]["agreement"]
         assert agreement["verdict"] == ("undetermined" if is_read else "holds")
 
     def test_an_outcome_that_reports_something_else_gets_no_holds(self, monkeypatch, capsys):
         at_the_end(monkeypatch, "facts += [Settled(0, ())] if labels == (1, 0, 2, -1) else []")
-        agreement = results_of(capsys, "--property agreement")[0]["agreement"]
+        agreement = results_of(capsys, "--samples 1 --property agreement")[0]["agreement"]
         assert agreement["verdict"] == "undetermined"
         assert "lacks what nodes need" in agreement["reason"]

@@ -1,18 +1,12 @@
-"""What the user is told while a verdict is open, and which ``holds`` meets a second sample."""
+"""What the user is told while a verdict is open."""
 
-from dataclasses import replace
-
-import pytest
-
-from poqi_checker.budget import Limits
-from poqi_checker.poqi_protocol.planner.second_sample import try_second_sample
 from poqi_checker.poqi_protocol.planner.termination import by_duties
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
 from poqi_checker.progress import Progress, SearchProgress
 from poqi_checker.verdict import Verdict
 from poqi_core.readings import HARDENED
 from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
-from tests.checker.helpers.partial_answers import STEP, asked, begun, found, holding
+from tests.checker.helpers.partial_answers import STEP, asked, begun
 
 
 def test_a_notice_is_printed_once_while_the_search_goes_on(capsys) -> None:
@@ -38,19 +32,3 @@ def test_termination_names_the_time_limit() -> None:
     (result,) = answer.found.results
     assert (result.verdict, result.reason) == (Verdict.UNDETERMINED, "the time was up")
     assert result.stopped_by.value == "time"
-
-
-@pytest.mark.parametrize(
-    ("name", "verdict", "is_tried"),
-    [
-        ("agreement", Verdict.HOLDS, True),
-        ("agreement", Verdict.VIOLATED, False),
-        ("integrity", Verdict.HOLDS, False),
-        ("validity", Verdict.HOLDS, False),
-    ],
-)
-def test_a_second_sample_tries_a_searched_holds_between_nodes(name, verdict, is_tried, runs):
-    question = asked(name)
-    answered = found(question, results=(replace(holding(name), verdict=verdict),))
-    assert (try_second_sample(question, answered, Limits()) is not None) == is_tried
-    assert bool(runs.played) == is_tried

@@ -12,9 +12,7 @@ from poqi_checker.answer import answer as answer_question
 from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.conformance import check
 from poqi_checker.poqi_protocol.conformance.kinds import Proved
-from poqi_checker.poqi_protocol.planner.conclusion import conclude
 from poqi_checker.progress import (
-    OPEN,
     Progress,
     SearchProgress,
     SharedProgress,
@@ -51,19 +49,15 @@ def clock(monkeypatch) -> list[float]:
 
 
 @pytest.mark.parametrize("is_wanted", [True, False])
-def test_the_verdicts_of_both_questions_are_listed_once_after_ten_seconds(is_wanted, clock, capsys):
+def test_the_verdicts_are_listed_once_after_ten_seconds(is_wanted, clock, capsys):
     progress = SearchProgress(lists_verdicts=is_wanted)
-    first = begun(asked("total-order"), progress.report)
-    first.take([holding("total-order", vacuous=True)])
-    conclude(first)
-    second = begun(asked("total-order,agreement,integrity", samples=2), progress.report)
-    second.take([holding("integrity")])
+    answer = begun(asked("total-order,agreement,integrity", samples=2), progress.report)
+    answer.take([holding("integrity")])
     printed = []
     for clock[0] in 9.9, 10, 20:
-        second.teller(Progress(0, 1, 0, 0, 0, 0, ("agreement",)))
+        answer.teller(Progress(0, 1, 0, 0, 0, 0, ("agreement",)))
         printed.append(capsys.readouterr().err.splitlines()[1:])
-    listed = ["  N=4, f=1, 1 sample, network asynchronous", "    vacuous: total-order"]
-    listed += ["  N=4, f=1, 2 samples, network asynchronous"]
+    listed = ["  N=4, f=1, 2 samples, network asynchronous"]
     listed += ["    violated: agreement", "    holds: integrity", "    still open: total-order"]
     assert printed == [[], listed * is_wanted, []]
 
@@ -89,46 +83,6 @@ def test_a_first_violation_lists_the_verdicts_once_more(clock, capsys) -> None:
         answer.teller(Progress(0, 1, 0, 0, 0, 0, violated))
         printed.append(re.findall(r"(holds|violated): ", capsys.readouterr().err))
     assert printed == [["holds"], [], ["holds", "violated"], []]
-
-
-@pytest.mark.slow
-def test_no_drawn_list_loses_a_verdict_or_says_holds_beside_a_violation_with_two_samples(
-    clock, capsys
-) -> None:
-    names = "agreement", "integrity", "unanimity"
-    subjects = {"one sample": 1, "two in rounds": 2, "two in any order": 2}
-    for random in map(Random, range(200)):
-        clock[0] = 0
-        progress, known = SearchProgress(lists_verdicts=True), {}
-        truth = {
-            (subject, name): random.choice(["violated", "holds for 2 labels"])
-            for subject in subjects
-            for name in names
-        }
-        # A question is asked again, also for fewer properties, and then begins without verdicts.
-        for subject in random.choices([*subjects], k=6):
-            tried = random.sample(names, random.randint(1, 3))
-            words = {name: random.choice([OPEN, truth[subject, name]]) for name in tried}
-            known |= {(subject, name): word for name, word in words.items() if word != OPEN}
-            told = {"subject": subject, "samples": subjects[subject], "verdicts": (*words.items(),)}
-            progress.report(last := Progress(0, 1, 0, 0, 0, 0, **told))
-        clock[0] = 10
-        progress.report(last)
-        listed = {}
-        for line in capsys.readouterr().err.splitlines()[1:]:
-            word, _, some = line.strip().partition(": ")
-            subject = subject if some else word
-            listed |= {(subject, name): word for name in some.split(", ") if some and word != OPEN}
-        overturned = {
-            ("one sample", name)
-            for (subject, name), word in known.items()
-            if subjects[subject] == 2 and word == "violated"
-        }
-        assert listed == {
-            line: word
-            for line, word in known.items()
-            if word == "violated" or line not in overturned
-        }
 
 
 def test_the_check_of_the_code_counts_what_it_has_proved(monkeypatch) -> None:

@@ -50,21 +50,6 @@ def by_proof(question=SAFETY, report=None, **limits):
     return answer, proof.by_proof(answer, question)
 
 
-@pytest.mark.parametrize("is_edited", [False, True])
-def test_the_code_is_first_checked_for_the_next_question_whose_failure_does_not_count(
-    is_edited, code, runs, monkeypatch
-) -> None:
-    code.is_edited, checked = is_edited, []
-
-    def forbidden_step(config, _):
-        checked.append(config.proofs)
-        return STEP if config.proofs else None
-
-    monkeypatch.setattr(proof, "step_against_agreement", forbidden_step)
-    answer, _ = by_proof(later_proofs=1)
-    assert (checked[:2], verdicts(answer.found)) == ([1, 0], "holds holds")
-
-
 def test_the_obstacles_are_those_of_the_options_and_of_the_property() -> None:
     questions = SAFETY, asked("agreement", HARDENED, nodes=2), asked("blame-soundness", HARDENED)
     said = [proof.obstacle(question, question.properties[0]) for question in questions]
@@ -77,25 +62,22 @@ def test_the_obstacles_are_those_of_the_options_and_of_the_property() -> None:
 
 
 @pytest.mark.parametrize(
-    ("nodes", "script", "limits", "expected", "played"),
+    ("nodes", "script", "expected", "played"),
     [
-        (4, {}, {}, "holds holds", 20),
-        (4, {"is_edited": True}, {"retests_proof": False}, "holds holds", 126),
-        (4, {"is_edited": True}, {}, "holds holds", 375),
-        (4, {"step": STEP}, {}, "undetermined undetermined", 5 * 375),
-        (5, {"most": 4}, {}, "holds holds", 257),
-        (5, {"most": 4, "is_edited": True}, {}, "undetermined undetermined", 5 * 257),
+        (4, {}, "holds holds", 20),
+        (4, {"is_edited": True}, "holds holds", 375),
+        (4, {"step": STEP}, "undetermined undetermined", 5 * 375),
+        (5, {"most": 4}, "holds holds", 257),
+        (5, {"most": 4, "is_edited": True}, "undetermined undetermined", 5 * 257),
         # Seventeen nodes have too many cases for a search, so more runs stand in for it.
-        (17, {}, {}, "holds holds", 27),
-        (17, {"most": 16}, {}, "holds holds", 5 * 27),
+        (17, {}, "holds holds", 27),
+        (17, {"most": 16}, "holds holds", 5 * 27),
     ],
     ids=str,
 )
-def test_the_less_is_proved_the_more_runs_follow(
-    nodes, script, limits, expected, played, code, runs
-):
+def test_the_less_is_proved_the_more_runs_follow(nodes, script, expected, played, code, runs):
     vars(code).update(script)
-    answer, obstacle = by_proof(replace(SAFETY, nodes=nodes), **limits)
+    answer, obstacle = by_proof(replace(SAFETY, nodes=nodes))
     assert (verdicts(answer.found), runs.played["agreement"]) == (expected, played)
     assert (obstacle is None, still_open(answer)) == ("holds" in expected, "")
     if code.is_edited and obstacle:

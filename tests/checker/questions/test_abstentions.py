@@ -84,7 +84,8 @@ def test_an_edit_that_needs_an_honest_abstention_does_not_hold(has_runs, monkeyp
 )
 def test_the_scope_says_whether_honest_nodes_abstain(options: str, cases: int, words: str) -> None:
     found = report(
-        f"-n 2 -f 0 --profile synchronous --network rounds --property agreement {options}"
+        "-n 2 -f 0 --samples 1 --profile synchronous --network rounds "
+        f"--property agreement {options}"
     )
     assert (found["verdict"], found["instances"]) == ("holds", cases)
     assert words in found["scope"]

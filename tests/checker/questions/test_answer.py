@@ -76,17 +76,20 @@ def test_the_counterexample_of_a_sweep_is_the_shortest_of_its_instances() -> Non
 @pytest.mark.slow
 @pytest.mark.parametrize("engine", ["reduced", "full"])
 def test_a_budget_of_states_that_runs_out_leaves_a_property_undetermined(engine: str) -> None:
-    fields = report(f"-n 4 -f 1 --predictions A?AB --engine {engine} --max-states 3")
+    fields = report(
+        f"-n 4 -f 1 --network asynchronous --predictions A?AB --engine {engine} --max-states 3"
+    )
     assert fields["exhausted"] == "states"
     assert fields["instances_finished"] < fields["instances"]
     results = {result["property"]: result for result in fields["results"]}
     assert results["agreement"]["verdict"] == "undetermined"
+    assert results.pop("validity")["engine"] == "assumed"
     assert all(result["vacuous"] or result["verdict"] != "holds" for result in results.values())
 
 
 @pytest.mark.slow  # Runs a search.
 def test_a_budget_of_states_ends_a_search_that_is_stuck_in_the_lies_for_one_state() -> None:
-    question = "-n 5 -f 2 --profile synchronous --network rounds --property agreement"
+    question = "-n 5 -f 2 --samples 1 --profile synchronous --network rounds --property agreement"
     fields = report(f"{question} --engine reduced --max-states 100")
     assert (fields["verdict"], fields["exhausted"]) == ("undetermined", "states")
     assert fields["states"] < 100
@@ -94,12 +97,18 @@ def test_a_budget_of_states_ends_a_search_that_is_stuck_in_the_lies_for_one_stat
 
 @pytest.mark.parametrize("workers", [1, 2])
 def test_a_budget_of_time_that_runs_out_leaves_a_property_undetermined(workers: int) -> None:
-    fields = report("-n 4 -f 1 --property agreement --max-seconds 1e-6", workers)
+    fields = report(
+        "-n 4 -f 1 --samples 1 --network asynchronous --property agreement --max-seconds 1e-6",
+        workers,
+    )
     assert (fields["verdict"], fields["exhausted"]) == ("undetermined", "time")
 
 
 def test_a_budget_of_memory_that_runs_out_leaves_a_property_undetermined() -> None:
-    fields = report("-n 4 -f 1 --property agreement --engine views --max-memory 1")
+    fields = report(
+        "-n 4 -f 1 --samples 1 --network asynchronous --property agreement "
+        "--engine views --max-memory 1"
+    )
     assert (fields["verdict"], fields["exhausted"]) == ("undetermined", "memory")
 
 

@@ -88,6 +88,7 @@ has_endless_search = pytest.mark.usefixtures("endless_search")
 
 
 def asked(*names: str, readings=HARDENED, nodes=4, faults=1, **options) -> Question:
+    options = {"samples": 1, "network": "asynchronous"} | options
     return Question(nodes, faults, readings, properties=properties_named(names), **options)
 
 

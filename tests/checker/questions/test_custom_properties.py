@@ -204,11 +204,10 @@ def despite_errors(record: Record):
 )
 @pytest.mark.parametrize("pairwise", [False, True])
 def test_an_undeclared_part_of_a_record_is_read_all_the_same(read, options, pairwise) -> None:
-    options = {"predictions": parse_patterns("AB?"), "adversary_labels": 1, **options}
+    options = {"predictions": parse_patterns("AB?"), "network": "asynchronous", **options}
     entry = never(somebody_rejects(read), Facet.HISTORY, pairwise=pairwise)
-    samples = len(options["predictions"])
     assert (
-        verdict(Question(3, 1, properties=(entry,), views=1, samples=samples, **options))
+        verdict(Question(3, 1, properties=(entry,), views=1, adversary_labels=1, **options))
         == "violated"
     )
 

@@ -124,14 +124,15 @@ def test_a_note_tells_of_runs_that_end_in_the_first_half(predictions: str, is_no
 def test_late_runs_reach_the_second_half_and_silent_nodes_do_not(capsys) -> None:
     crashes = simulated(f"{OPTIONS} --runs 10", capsys)
     assert (crashes["runs"], crashes["late_runs"], crashes["notes"]) == (10, 10, [])
-    (note,) = simulated(f"{OPTIONS.replace('crash', 'silence')} --runs 10", capsys)["notes"]
+    silent = OPTIONS.replace("crash", "silence")
+    (note,) = simulated(f"{silent} --network asynchronous --runs 10", capsys)["notes"]
     assert note.endswith("of their 8 samples, so the later samples were hardly tried")
 
 
 @pytest.mark.slow
 def test_a_check_of_too_many_cases_prints_the_simulation_that_goes_on(capsys, monkeypatch) -> None:
     monkeypatch.setattr(Effort, "usual_runs", 1)
-    options = f"{OPTIONS} --reading name_sample=yes"
+    options = f"{OPTIONS} --network rounds --reading name_sample=yes"
     assert main(["check", *options.split(), "--workers", "1"]) == 2
     program, command, *words = shlex.split(capsys.readouterr().err.splitlines()[-1])
     assert (program, command, sorted(words)) == ("poqi", "simulate", sorted(options.split()))

@@ -88,6 +88,7 @@ def test_one_lost_message_breaks_agreement(nodes: int, faults: int) -> None:
         losses=1,
         workers=1,
         max_seconds=120,
+        samples=1,
     )
     trace = result.counterexamples["agreement"].trace
     assert len(poqi_traces.replay(trace)) == trace.steps

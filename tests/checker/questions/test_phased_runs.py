@@ -24,7 +24,7 @@ pytestmark = pytest.mark.slow  # Runs a search.
 
 
 def asking(name: str, nodes: int = 4, faults: int = 1, **options) -> Question:
-    options = {"readings": HARDENED, "drawn": True, **options}
+    options = {"readings": HARDENED, "samples": 1, "drawn": True, **options}
     return Question(nodes, faults, properties=properties_named([name]), **options)
 
 

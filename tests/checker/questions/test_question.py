@@ -213,7 +213,7 @@ def test_nodes_and_faults_must_make_a_configuration(nodes: int, faults: int) -> 
 
 def test_a_question_that_spans_too_many_views_is_refused_before_it_fills_the_memory() -> None:
     many = with_changes(PAPER, {"conflict_after": "1000000"})
-    line = refusal("-n 4 -f 1 --reading conflict_after=1000000")
+    line = refusal("-n 4 -f 1 --samples 1 --network asynchronous --reading conflict_after=1000000")
     assert "spans 1000000 views, more than 1000; lower --views or --samples" in line
     assert (
         Question(4, 1, readings=many, views=3, network="asynchronous", samples=1).views_a_sample
@@ -259,5 +259,6 @@ def test_the_network_and_the_ballots_that_properties_need(names, options, networ
     ],
 )
 def test_termination_is_a_default_where_it_can_be_settled(options, has_termination) -> None:
-    question = Question(**{"nodes": 4, "faults": 1, "readings": HARDENED} | options)
+    usual = {"nodes": 4, "faults": 1, "readings": HARDENED, "network": "asynchronous", "samples": 1}
+    question = Question(**usual | options)
     assert ("termination" in [entry.name for entry in question.properties]) == has_termination

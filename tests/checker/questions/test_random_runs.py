@@ -174,7 +174,10 @@ def simulated(capsys: Capture, options: str, workers: int = 1) -> dict[str, Any]
 
 @pytest.mark.slow  # Plays many random runs.
 def test_five_nodes_are_split_by_a_random_run(capsys: Capture) -> None:
-    options = "-n 5 -f 1 --property agreement --predictions ?AABB --seed 1 --runs 100"
+    options = (
+        "-n 5 -f 1 --network asynchronous --property agreement --predictions ?AABB "
+        "--seed 1 --runs 100"
+    )
     (result,) = simulated(capsys, options)["results"]
     assert result["verdict"] == "violated"
     assert result["steps"] >= 20
@@ -212,7 +215,10 @@ def test_the_report_does_not_depend_on_the_number_of_workers(
     capsys: Capture, tmp_path: Path
 ) -> None:
     trace = tmp_path / "out.itf.json"
-    options = "-n 4 -f 1 --profile literal --samples 2 --seed 7 --first-run 11 --runs 40"
+    options = (
+        "-n 4 -f 1 --network asynchronous --profile literal --samples 2 --seed 7 "
+        "--first-run 11 --runs 40"
+    )
     alone, *together = (
         (simulated(capsys, f"{options} --trace {trace}", workers), trace.read_bytes())
         for workers in (1, 2, 3)
@@ -233,7 +239,9 @@ def test_a_hundred_nodes(network: str) -> None:
 
 def test_a_run_stops_at_its_deadline(capsys: Capture) -> None:
     report = simulated(
-        capsys, "-n 100 -f 33 --samples 50 --seed 1 --first-run 1 --max-seconds 0.02"
+        capsys,
+        "-n 100 -f 33 --network asynchronous --samples 50 --seed 1 --first-run 1 "
+        "--max-seconds 0.02",
     )
     assert report["runs"] == 0
     assert report["verdict"] == "undetermined"

@@ -28,6 +28,7 @@ def faster(clock: Callable[[], float]) -> float:
 
 
 def asking(names: str, *size: int, **options) -> Question:
+    options = {"samples": 1, "network": "asynchronous"} | options
     return Question(*size, properties=properties_named(names.split()), **options)
 
 
@@ -88,9 +89,9 @@ def checked(options: str, folder: Path, seed: int, setup: str) -> object:
     [
         "-n 4 -f 1 --network rounds --predictions A?AB --views 1 --property view-consistency",
         *in_soak(
-            "-n 7 -f 1 --samples 2 --property total-order",
+            "-n 7 -f 1 --network asynchronous --samples 2 --property total-order",
             "-n 7 -f 2 --samples 2 --network rounds --property participation",
-            "-n 6 -f 1 --samples 1",
+            "-n 6 -f 1 --network asynchronous --samples 1",
         ),
     ],
 )

@@ -69,6 +69,7 @@ def test_ctrl_c_keeps_the_known_run(monkeypatch) -> None:
     ],
 )
 def test_the_run_is_short_and_belongs_to_the_question(nodes: int, options: dict, most: int) -> None:
+    options = {"samples": 1, "network": "asynchronous"} | options
     trace = poqi.check(nodes, (nodes - 1) // 3, "agreement", **options).counterexample.trace
     assert len(poqi_traces.replay(trace)) <= most
     assert trace.run.faulty == options.get("faulty_nodes", trace.run.faulty)

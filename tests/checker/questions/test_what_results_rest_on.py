@@ -288,7 +288,10 @@ def test_a_property_that_reads_the_environment_uses_no_folder(monkeypatch, tmp_p
 def test_rules_that_read_outside_are_checked_anew_and_notes_say_why(monkeypatch, tmp_path) -> None:
     edit(monkeypatch, published, "_count_commit", LINE, f"{LINE}    from os import environ\n")
     assert running_code() is None
-    asked = "-n 2 -f 1 --views 1 --network rounds --engine plain --property integrity --workers 1"
+    asked = (
+        "-n 2 -f 1 --samples 1 --views 1 --network rounds --engine plain "
+        "--property integrity --workers 1"
+    )
     notes = report(f"{asked} --save {tmp_path}")["notes"]
     assert notes[-2].startswith("no test of these rules is remembered, as they use os.environ (")
     assert notes[-1].startswith(f"no cases are saved in {tmp_path} or taken from it")

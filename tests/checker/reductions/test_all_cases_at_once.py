@@ -118,7 +118,7 @@ def by_counts(question: Question) -> dict[str, tuple[Verdict, bool]]:
 
 
 def repaired(nodes: int, faults: int, readings=HARDENED, **options) -> Question:
-    return Question(nodes, faults, readings, "rounds", **options)
+    return Question(nodes, faults, readings, "rounds", **{"samples": 1} | options)
 
 
 @pytest.mark.slow  # Runs a proof.

@@ -28,7 +28,7 @@ def question_of(patterns: str, faults: int = 1, **options) -> Question:
         predictions=predictions,
         samples=len(predictions),
         properties=(INTEGRITY,),
-        **options,
+        **{"network": "asynchronous"} | options,
     )
 
 

@@ -159,7 +159,8 @@ def test_a_run_with_nil_votes_is_found_told_and_drawn(tmp_path: Path) -> None:
         ("def _reject_if", "bit_count()", "bit_count() + node.log.nils.bit_count()"),
         ("def on_commit", label, NIL + label),
     )
-    for options in "--predictions AAA? --network rounds", "--predictions ?AAB --engine reduced":
+    delayed = "--predictions ?AAB --network asynchronous --engine reduced"
+    for options in "--predictions AAA? --network rounds", delayed:
         question = f"-n 4 -f 1 --views 1 --property view-consistency {options} --workers 1"
         ended = run_with(tmp_path, "poqi", "check", *question.split(), "--trace", "out.json")
         assert ended.status == 1, ended.err

@@ -64,7 +64,7 @@ def test_the_reduction_loses_no_records(case: str, readings, options) -> None:
 @pytest.mark.parametrize("seed", seed_range(ci=6, soak=40))
 def test_the_reduction_under_drawn_readings(seed: int) -> None:
     random = Random(seed)
-    question = draw_question(random, 3, views=2, adversary_labels=2)
+    question = draw_question(random, 3, samples=1, views=2, adversary_labels=2)
     case = random.choice([*question.instances()])
     assert reach([case])[0] == reach([case], reduces=False)[0]
 

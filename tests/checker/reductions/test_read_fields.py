@@ -132,7 +132,7 @@ def test_workers_and_saved_cases_give_no_holds_either(monkeypatch, tmp_path: Pat
     decide_if(monkeypatch, "message.node == 2 and node.state.log.objected and message.reward == 7")
     options = {"network": "rounds", "engine": "full", "views": 1, "workers": 2, "save": tmp_path}
     for _ in range(2):
-        result = poqi.check(3, 1, "agreement", **options)
+        result = poqi.check(3, 1, "agreement", samples=1, **options)
         assert result.verdicts["agreement"] == "undetermined"
         assert "Commit.reward" in str(result)
 
@@ -299,7 +299,10 @@ def test_the_command_finds_an_attack_by_a_literal_and_replays_it(tmp_path: Path)
         ),
     )
     trace = str(tmp_path / "out.itf.json")
-    found = answered(tmp_path, f"-n 4 -f 1 --property agreement --trace {trace}")
+    found = answered(
+        tmp_path,
+        f"-n 4 -f 1 --samples 1 --network asynchronous --property agreement --trace {trace}",
+    )
     assert found["verdict"] == "violated"
     assert "forced" in Path(trace).read_text()
     assert "agreement is violated" in run_with(tmp_path, "poqi", "trace", "replay", trace).out
@@ -339,7 +342,8 @@ def test_an_added_field_of_an_event_matters_once_it_is_read(is_read, engine, tmp
         read = "def _take_sample", "if isinstance(", "if event.late or isinstance("
         edit_file(tmp_path, "protocols/published.py", read)
     question = (
-        f"-n 3 -f 1 --fault none --samples 1 --views 1 --engine {engine} --property agreement"
+        f"-n 3 -f 1 --network asynchronous --fault none --samples 1 --views 1 --engine {engine} "
+        "--property agreement"
     )
     (result,) = answered(tmp_path, question)["results"]
     assert result["verdict"] == ("undetermined" if is_read else "holds")

@@ -182,4 +182,6 @@ def test_in_rounds_composed_views_never_contradict_the_engine_for_rounds() -> No
 def test_questions_that_composed_views_cannot_answer_are_refused(
     options: str, message: str
 ) -> None:
-    assert message in refusal(f"-n 4 -f 1 --engine views {options}")
+    assert message in refusal(
+        f"-n 4 -f 1 --samples 1 --network asynchronous --engine views {options}"
+    )

@@ -33,7 +33,9 @@ def test_any_sample_refuses_a_users_property_under_the_name_of_one_that_it_cover
 
 @pytest.mark.slow
 def test_it_implies_rounds_and_the_scope_names_it() -> None:
-    result = poqi.check(4, 1, "termination", fault="silence", abstract=["rewards", "heard"])
+    result = poqi.check(
+        4, 1, "termination", fault="silence", samples=1, abstract=["rewards", "heard"]
+    )
     assert result.verdicts == {"termination": "violated"}
     assert "lock-step rounds" in result.scope
     assert "any possible value of heard and rewards" in result.scope

@@ -71,7 +71,7 @@ def test_the_advice_about_termination(options, capsys) -> None:
     ],
 )
 def test_the_advice_for_every_network_and_fault(protocol, capsys) -> None:
-    networks = "", "--network rounds", "--network lossy --losses 1"
+    networks = "", "--network asynchronous", "--network lossy --losses 1"
     others = "", "--fault crash", "--fault none", "--byzantine none", "--engine views"
     questions = map(" ".join, product([protocol], networks, others))
     assert [text for question in questions for text in refused_advice(question, capsys)] == []
@@ -83,7 +83,7 @@ CHOICES = (
         *("--views 1", "--profile literal --views 2", "--reading quorum=majority --views 1"),
         *("--profile hardened --max-seconds 0.01", "--profile synchronous --max-seconds 0.01"),
     ),
-    ("", "", "--network rounds", "--network lossy --losses 1", "--network lossy --partition 0/1,2"),
+    ("", "", "--network asynchronous", "--losses 1", "--network lossy --partition 0/1,2"),
     ("", "", "--fault crash", "--fault silence", "--adversary-labels 2"),
     ("", "", "--property agreement,integrity", "--property total-order,termination"),
     ("--labels 2", "--samples 1", "--labels 1", "--first"),
@@ -105,7 +105,6 @@ def follow_advice(seed: int, capsys) -> int:
         return 0
     out, err = capsys.readouterr()
     asked = question_of(words)
-    is_plain = "\nlock-step rounds; 2 samples" in out or "network; 2 samples" in out
     commands = re.findall(r"^(.*)\n  poqi (.*)", out, re.M)
     for purpose, command in commands:
         advised = question_of(shlex.split(command))
@@ -113,7 +112,6 @@ def follow_advice(seed: int, capsys) -> int:
         changed += ["samples", "predictions"] if "with two samples" in purpose else []
         changed += ["labels"] if " labels:" in purpose else []
         changed += ["predictions", "byzantine", "labels"] if ": violated" in purpose else []
-        changed += ["samples", "network"] if is_plain else []
         assert replace(asked, **{name: getattr(advised, name) for name in changed}) == advised
     options = ADVICE.findall(err.replace(". ", ", "))
     suggested = [shlex.split(command) for _, command in commands]
@@ -131,7 +129,7 @@ def test_what_drawn_questions_suggest_runs_and_keeps_the_rest_of_the_question(ca
 
 @pytest.mark.slow
 def test_the_command_for_validity_keeps_a_lossy_network(capsys) -> None:
-    question = "check -n 2 -f 0 --network lossy --losses 1 --predictions AA"
+    question = "check -n 2 -f 0 --samples 1 --network lossy --losses 1 --predictions AA"
     main([*question.split(), "--workers", "1"])
     assert f"\n  poqi {question} --property validity\n" in capsys.readouterr().out
 

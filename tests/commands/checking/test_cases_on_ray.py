@@ -49,7 +49,7 @@ def answer_of(options: str, workers: int = 1) -> dict:
                 f"{ROUNDS} --engine plain",
                 f"{ROUNDS} --engine plain --abstract rewards --property agreement,termination",
                 f"{ROUNDS} --engine reduced --fault crash",
-                "-n 3 -f 1 --views 1 --samples 1 --engine views",
+                "-n 3 -f 1 --network asynchronous --views 1 --samples 1 --engine views",
                 "-n 2 -f 1 --samples 1 --profile hardened --ballots 1 --engine reduced",
             )
         ),

@@ -51,6 +51,7 @@ def ask(capsys: Capture, question: str, status: int) -> Answer:
 def test_five_nodes_can_be_split_by_a_faulty_primary(capsys: Capture) -> None:
     """Among five nodes, two quorums of three may overlap in the faulty primary alone."""
     command = "check --nodes 5 --faulty 1 --property agreement --predictions ?AABB --views 1"
+    command += " --network asynchronous"
     assert main([*command.split(), "--verbose"]) == 1
     out, err = capsys.readouterr()
     assert err == ""
@@ -73,7 +74,7 @@ def test_five_nodes_can_be_split_by_a_faulty_primary(capsys: Capture) -> None:
 
 @pytest.mark.slow  # Runs a search.
 def test_the_scope_of_a_broadcast_names_no_quorum(capsys: Capture) -> None:
-    answer = ask(capsys, "-n 3 -f 1 --profile synchronous --property agreement", 0)
+    answer = ask(capsys, "-n 3 -f 1 --samples 1 --profile synchronous --property agreement", 0)
     assert "N=3 with thresholds for f=1" in answer["scope"]
 
 
@@ -83,7 +84,10 @@ def test_an_unchecked_final_decision_is_found_and_its_run_replays(
 ) -> None:
     path = tmp_path / "out.itf.json"
     properties = ("decided-validity", "termination", "integrity", "unanimity")
-    question = f"-n 4 -f 1 --predictions ?AAB --views 2 --reading check_final=no --trace {path}"
+    question = (
+        "-n 4 -f 1 --network asynchronous --predictions ?AAB --views 2 "
+        f"--reading check_final=no --trace {path}"
+    )
     question += "".join(f" --property {name}" for name in properties)
     answer = ask(capsys, question, 1)
     assert answer["verdict"] == "violated"
@@ -112,7 +116,9 @@ def test_four_of_seven_is_a_dead_zone(capsys: Capture) -> None:
 
     Four votes are too few to decide A, and three are too few to reject the primary.
     """
-    question = "-n 7 -f 2 --predictions AAAABBB --views 1 --property termination"
+    question = (
+        "-n 7 -f 2 --network asynchronous --predictions AAAABBB --views 1 --property termination"
+    )
     (result,) = ask(capsys, question, 1)["results"]
     # 7 samples, 6 proposals, 3 predictions and 18 votes against the primary arrive.
     assert (result["steps"], result["byzantine"]) == (7 + 6 + 3 + 18, [])
@@ -126,7 +132,10 @@ def test_four_of_seven_is_a_dead_zone(capsys: Capture) -> None:
 def test_a_budget_that_runs_out_is_neither_success_nor_failure(
     capsys: Capture, engine: str, budget: str, resource: str
 ) -> None:
-    question = f"-n 4 -f 1 --predictions A?AB --property agreement --engine {engine} {budget}"
+    question = (
+        "-n 4 -f 1 --network asynchronous --predictions A?AB --property agreement "
+        f"--engine {engine} {budget}"
+    )
     answer = ask(capsys, question, 3)
     assert answer["verdict"] == "undetermined"
     assert resource in str(answer["exhausted"])
@@ -139,7 +148,10 @@ def test_the_output_says_if_a_run_may_not_be_a_shortest_one(
     capsys: Capture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """With almost no work for shorter runs, the checker cannot tell whether there is one."""
-    command = "check -n 6 -f 1 --views 1 --predictions ?AAABB --property termination --workers 1 -v"
+    command = (
+        "check -n 6 -f 1 --network asynchronous --views 1 --predictions ?AAABB "
+        "--property termination --workers 1 -v"
+    )
     assert main(command.split()) == 1
     assert "not necessarily" not in capsys.readouterr().out
     monkeypatch.setattr(requests, "work_for_shortest", lambda nodes: 1)
@@ -151,7 +163,10 @@ def test_the_output_says_if_a_run_may_not_be_a_shortest_one(
 @pytest.mark.slow
 def test_violated_comes_before_undetermined(capsys: Capture) -> None:
     """One property is violated and the others are undetermined, so the answer is ``violated``."""
-    question = "-n 4 -f 1 --profile literal --predictions ?AAB --max-states 40 --workers 1"
+    question = (
+        "-n 4 -f 1 --network asynchronous --profile literal --predictions ?AAB "
+        "--max-states 40 --workers 1"
+    )
     answer = ask(capsys, f"{question} --engine reduced", 1)
     assert answer["verdict"] == "violated"
     assert {"violated", "undetermined"} <= {result["verdict"] for result in answer["results"]}
@@ -162,7 +177,9 @@ def test_ctrl_c_ends_with_what_is_known(monkeypatch: pytest.MonkeyPatch, capsys:
         raise KeyboardInterrupt
 
     monkeypatch.setattr("poqi_checker.progress.SearchProgress.report", interrupted)
-    question = "-n 4 -f 1 --property agreement --workers 1 --predictions A?AB"
+    question = (
+        "-n 4 -f 1 --network asynchronous --property agreement --workers 1 --predictions A?AB"
+    )
     assert "0 of 1 case was finished when Ctrl-C" in ask(capsys, question, 3)["scope"]
 
 
@@ -170,13 +187,19 @@ def test_ctrl_c_ends_with_what_is_known(monkeypatch: pytest.MonkeyPatch, capsys:
 @pytest.mark.parametrize(
     ("question", "expected"),
     [
-        ("-n 5 -f 1 --predictions ??AAA --property agreement", "2 nodes are faulty, but the"),
         (
-            "-n 5 -f 3 --property agreement",
+            "-n 5 -f 1 --network asynchronous --predictions ??AAA --property agreement",
+            "2 nodes are faulty, but the",
+        ),
+        (
+            "-n 5 -f 3 --samples 1 --network asynchronous --property agreement",
             "a quorum is 7 nodes, but there are only 5: no node can",
         ),
-        ("-n 3 -f 1 --profile hardened --property unanimity", "4 nodes are needed to tolerate 1"),
-        ("-n 4 -f 1 --property agreement --samples 1", ""),
+        (
+            "-n 3 -f 1 --samples 1 --profile hardened --property unanimity",
+            "4 nodes are needed to tolerate 1",
+        ),
+        ("-n 4 -f 1 --network asynchronous --property agreement --samples 1", ""),
     ],
 )
 def test_a_question_whose_answer_says_little_gets_a_warning(
@@ -191,7 +214,7 @@ def test_a_question_whose_answer_says_little_gets_a_warning(
 @pytest.mark.slow  # Runs a search.
 def test_the_scope_says_which_labels_the_adversary_has(capsys: Capture) -> None:
     """With the pattern ``?AC``, faulty nodes can also use B, which no honest node predicts."""
-    question = "-n 3 -f 1 --views 1 --property integrity --predictions"
+    question = "-n 3 -f 1 --network asynchronous --views 1 --property integrity --predictions"
     assert "over 3 labels" in ask(capsys, f"{question} ?AB", 0)["scope"]
     assert "over 4 labels" in ask(capsys, f"{question} ?AC", 0)["scope"]
 

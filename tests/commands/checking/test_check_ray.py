@@ -10,7 +10,7 @@ from poqi.main import main
 from poqi_checker.budget import WorkerDiedError
 from tests.commands.helpers.ray_stand_in import standing_in
 
-SPLIT = "-n 3 -f 1 --views 1 --predictions ?AA --reading check_final=no"
+SPLIT = "-n 3 -f 1 --network asynchronous --views 1 --predictions ?AA --reading check_final=no"
 
 
 @pytest.fixture

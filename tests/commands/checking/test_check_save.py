@@ -71,7 +71,7 @@ def test_the_function_shares_the_folder_of_the_command(tmp_path) -> None:
 
 
 @pytest.mark.slow
-def test_the_default_check_has_one_folder_for_its_questions(tmp_path) -> None:
+def test_the_default_check_goes_on_from_its_folder(tmp_path) -> None:
     whole = report("-n 2 -f 1 --reading quorum=majority")
     first = report(f"-n 2 -f 1 --reading quorum=majority --save {tmp_path}")
     second = report(f"-n 2 -f 1 --reading quorum=majority --save {tmp_path}")

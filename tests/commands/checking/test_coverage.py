@@ -29,7 +29,7 @@ from tests.checker.reductions.test_all_cases_at_once import other_readings
 from tests.selection import as_slow
 from tests.soaking import seed_range
 
-QUICK = "-n 4 -f 1 --network rounds --property validity"
+QUICK = "-n 4 -f 1 --samples 1 --network rounds --property validity"
 
 
 @pytest.fixture
@@ -106,10 +106,10 @@ def test_the_list_follows_an_edit(few_runs, monkeypatch) -> None:
 
 @pytest.mark.slow
 def test_only_the_shipped_rules_are_described(few_runs, monkeypatch, capsys) -> None:
-    assert check("-n 4 -f 1 --property validity --coverage") == 0
+    assert check("-n 4 -f 1 --samples 1 --network asynchronous --property validity --coverage") == 0
     assert "III.1: sum(vo)/N >= 0.5" in capsys.readouterr().out
     edit(monkeypatch, published, "_take_sample", "Clause.SAMPLE", "Clause.MEDIAN")
-    assert check("-n 4 -f 1 --property validity --coverage") == 0
+    assert check("-n 4 -f 1 --samples 1 --network asynchronous --property validity --coverage") == 0
     text = capsys.readouterr().out
     assert re.search(r"^rejection +\d+  III\.1$", text, re.M)
     assert "the rules are only named" in " ".join(text.split())
@@ -120,14 +120,14 @@ def test_only_the_shipped_rules_are_described(few_runs, monkeypatch, capsys) -> 
 def test_a_rule_that_raises_changes_no_status(few_runs, monkeypatch, capsys) -> None:
     monkeypatch.setattr("poqi.checking.question_report.failure_notes", lambda *_: ())
     edit(monkeypatch, published, "_take_sample", "Clause.SAMPLE", "1 / 0")
-    assert check("-n 4 -f 1 --property validity --coverage") == 0
+    assert check("-n 4 -f 1 --samples 1 --network asynchronous --property validity --coverage") == 0
     assert "do not count, as a rule raises ZeroDivisionError" in capsys.readouterr().out
 
 
 @pytest.mark.slow
 def test_the_counts_are_the_only_change_of_json_and_of_python(few_runs, monkeypatch) -> None:
     fields = report(f"{QUICK} --coverage")
-    result = poqi.check(4, 1, "validity", network="rounds", coverage=True)
+    result = poqi.check(4, 1, "validity", network="rounds", coverage=True, samples=1)
     assert (result.coverage, result.coverage_runs) == (fields["coverage"], 5)
     reached, others = str(result).split("not reached in 5 runs:")
     for name, runs in result.coverage.items():
@@ -135,7 +135,7 @@ def test_the_counts_are_the_only_change_of_json_and_of_python(few_runs, monkeypa
         assert line in " ".join((reached if runs else others).split())
     assert ("most-honest" in others, "obey" in result.coverage) == (True, False)
     monkeypatch.setattr(coverage, "measure_coverage", None)
-    assert poqi.check(4, 1, "validity", network="rounds").coverage is None
+    assert poqi.check(4, 1, "validity", network="rounds", samples=1).coverage is None
     rest = {name: value for name, value in fields.items() if not name.startswith("coverage")}
     assert report(QUICK) | {"seconds": 0} == rest | {"seconds": 0}
 
@@ -158,7 +158,9 @@ def test_the_file_has_the_counterexample_or_the_rule_or_is_not_written(
     rule, few_runs, tmp_path, capsys
 ):
     file = tmp_path / "run.json"
-    options = "-n 4 -f 1 --predictions ?AAA --property termination --first --json"
+    options = (
+        "-n 4 -f 1 --network asynchronous --predictions ?AAA --property termination --first --json"
+    )
     assert check(f"{options} --coverage {rule} --trace", file) == 1
     out, err = capsys.readouterr()
     assert json.loads(out)["results"][0]["trace"] == (None if rule else str(file))

@@ -1,4 +1,4 @@
-"""The default check leads with the paper's four properties, and a verdict has one wording."""
+"""The default check has one table, led by the paper's four, and a verdict has one wording."""
 
 import json
 import pickle
@@ -7,12 +7,11 @@ import shlex
 from dataclasses import replace
 
 import pytest
-from poqi.checking.paper_question import question_of_the_paper
 
 import poqi
 import poqi_traces
-from poqi.checking import default_check
-from poqi.checking.requests import CheckRequest
+from poqi.checking import search
+from poqi.checking.verdicts import build_verdict
 from poqi.command_line.dispatch import arguments_of
 from poqi.main import main
 from poqi.options.search import read_check
@@ -20,28 +19,20 @@ from poqi_checker.answer import answer
 from poqi_checker.budget import Resource
 from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol.planner.effort import Effort
+from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
 from poqi_checker.poqi_protocol.results.verdicts import unanswered
 from poqi_checker.question import Question, properties_named
 from poqi_core.properties import OF_THE_PAPER
-from poqi_core.readings import PROFILES
+from poqi_core.protocols import published
+from tests.checker.helpers.edited_functions import edit
 
 TWO_NODES = "-n 2 -f 0 --workers 1"
-"""Each of two nodes is a quorum by itself, so they disagree; but both decide."""
+"""Each of two nodes is a quorum by itself, so they disagree."""
 
 
 @pytest.fixture(autouse=True)
 def wide_screen(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("COLUMNS", "1000")
-
-
-@pytest.fixture
-def only_termination(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Ask only termination beside the four properties, so that nothing else is violated."""
-    build = CheckRequest.build_question
-    asked = properties_named(["termination"])
-    monkeypatch.setattr(
-        CheckRequest, "build_question", lambda request: replace(build(request), properties=asked)
-    )
 
 
 def checked(options: str, capsys) -> tuple[int, str]:
@@ -76,22 +67,14 @@ def test_a_check_is_default_if_it_names_only_a_protocol(options: str, is_default
     assert read_check(arguments).is_default == is_default
 
 
-@pytest.mark.parametrize("profile", PROFILES)
-def test_only_hardened_is_asked_without_rounds(profile: str) -> None:
-    question = question_of_the_paper(4, 1, PROFILES[profile])
-    assert question.network == ("asynchronous" if profile == "hardened" else "rounds")
-    assert question.samples == 2
-    assert tuple(entry.name for entry in question.properties) == OF_THE_PAPER
-
-
 @pytest.mark.slow  # Runs a search.
-def test_the_four_lead_with_the_verdicts_of_their_own_question(capsys) -> None:
+def test_the_four_lead_the_one_table(capsys) -> None:
     status, text = checked(TWO_NODES, capsys)
     assert status == 1
-    assert text.splitlines()[3] == "lock-step rounds; 2 samples, 2 views each, 2 labels"
+    assert text.splitlines()[0].endswith("lock-step rounds; 2 samples, 2 views each, 2 labels")
     lines = verdict_lines(text)
     assert [name for name, _ in lines[:5]] == [*OF_THE_PAPER, "total-order-strict"]
-    assert "also with 1 sample" in lines[1][1]
+    assert len(dict(lines)) == len(lines)
     assert re.fullmatch(r"holds [a-z ]+, [\d,]+ states", dict(lines)["integrity"])
     assert "not checked" not in text
     report = json.loads(checked(f"{TWO_NODES} --json", capsys)[1])
@@ -102,68 +85,46 @@ def test_the_four_lead_with_the_verdicts_of_their_own_question(capsys) -> None:
     assert [row["verdict"] for row in four] == [row["verdict"] for row in alone]
     assert [row["verdict"] for row in four] == ["holds", "violated", "holds", "violated"]
     verbose = checked(f"{TWO_NODES} --verbose", capsys)[1]
-    commands = re.findall(r"^agreement: violated.*\n(.*)", verbose, re.M)
-    assert ["--network rounds" in command for command in commands] == [True, False]
-    for command in commands:
-        _, shown = checked(f"{command.removeprefix('  poqi check')} --workers 1", capsys)
-        assert shown.startswith("agreement is violated after")
+    (command,) = re.findall(r"^agreement: violated.*\n(.*)", verbose, re.M)
+    _, shown = checked(f"{command.removeprefix('  poqi check')} --workers 1", capsys)
+    assert shown.startswith("agreement is violated after")
 
 
 @pytest.mark.slow  # Runs a search.
-def test_the_released_fields_are_about_one_sample_as_before(capsys) -> None:
+def test_the_default_check_has_the_fields_of_its_stated_question_and_the_four(capsys) -> None:
     plain = json.loads(checked(f"{TWO_NODES} --json", capsys)[1])
-    before = json.loads(checked(f"{TWO_NODES} --network asynchronous --json", capsys)[1])
-    assert plain.keys() - before.keys() == {"four_properties", "heading"}
-    released = before.keys() - {"seconds", "limits"}
-    assert {name: plain[name] for name in released} == {name: before[name] for name in released}
+    stated = json.loads(checked(f"{TWO_NODES} --samples 2 --network rounds --json", capsys)[1])
+    assert plain.keys() - stated.keys() == {"four_properties", "heading"}
+    shared = stated.keys() - {"seconds"}
+    assert {name: plain[name] for name in shared} == {name: stated[name] for name in shared}
+    assert all(row in plain["results"] for row in plain["four_properties"]["results"])
+    assert plain["schema"] == 3
 
 
 @pytest.mark.slow  # Runs a search.
-def test_a_violation_of_the_four_alone_fails_the_check(only_termination, tmp_path, capsys) -> None:
+def test_the_first_violation_of_the_four_is_the_counterexample(tmp_path, capsys) -> None:
     file = tmp_path / "run.json"
     status, text = checked(f"{TWO_NODES} --json --trace {file}", capsys)
     report = json.loads(text)
-    assert (status, report["verdict"]) == (1, "holds")
+    assert (status, report["verdict"]) == (1, "violated")
     assert report["four_properties"]["results"][1]["trace"] == str(file)
     trace = poqi_traces.read(file)
     assert (trace.violation.property, trace.run.network) == ("agreement", "rounds")
-    with pytest.warns(UserWarning, match="samples=2"):
-        result = pickle.loads(pickle.dumps(poqi.check(2, 0)))
-    assert (result.holds, bool(result), result.verdicts) == (False, False, {"termination": "holds"})
+    result = pickle.loads(pickle.dumps(poqi.check(2, 0)))
+    assert (result.holds, bool(result)) == (False, False)
     assert result.counterexample.trace.violation.property == "agreement"
-    assert repr(result).startswith("<CheckResult violated: agreement (2 samples), total-order (2")
-    assert repr(result).endswith("; holds for one sample: termination>")
-    assert [name for name, _ in verdict_lines(str(result))] == [*OF_THE_PAPER, "termination"]
+    assert repr(result).startswith("<CheckResult violated: agreement, total-order, ")
+    assert tuple(result.four_properties.verdicts) == OF_THE_PAPER
+    assert result.four_properties.verdicts.items() <= result.verdicts.items()
+    assert result.heading == report["heading"]
     assert result.descriptions["validity"].startswith("holds (by the network's assumption")
 
 
 @pytest.mark.slow  # Runs a search.
-def test_the_four_are_finished_beyond_their_share_of_work(monkeypatch, capsys) -> None:
-    monkeypatch.setattr(default_check, "MOST_STATES", 1)
-    status, text = checked("-n 3 -f 0 --reading quorum=majority --workers 2", capsys)
-    words = [wording.split()[0] for _, wording in verdict_lines(text)[1:4]]
-    assert (status, words) == (0, ["holds"] * 3)
-
-
-@pytest.mark.slow  # Runs a search.
-def test_the_users_limit_also_ends_the_four_and_a_refusal_of_theirs_is_none(capsys) -> None:
+def test_the_users_limit_ends_the_default_check(capsys) -> None:
     status, text = checked(f"{TWO_NODES} --max-seconds 0.000001", capsys)
     assert (status, verdict_lines(text)[1][1]) == (3, "undetermined the time was up")
-    status, text = checked(
-        f"{TWO_NODES} --reading conflict_after=501 --max-seconds 0.000001", capsys
-    )
-    assert status == 3
-    assert verdict_lines(text)[1] == ("agreement", "not checked the question is too large")
-    assert "note: with 2 samples, the question spans 1002 views" in text
-
-
-@pytest.mark.slow
-def test_ctrl_c_in_the_four_ends_a_python_program(only_termination, monkeypatch) -> None:
-    monkeypatch.setattr(
-        default_check, "answer", lambda asked, *_: unanswered(asked, Resource.CTRL_C)
-    )
-    with pytest.raises(KeyboardInterrupt):
-        poqi.check(2, 0)
+    assert poqi.check(2, 0, max_seconds=0).four_properties.holds is None
 
 
 @pytest.mark.slow
@@ -171,7 +132,7 @@ def test_synchronous_is_checked_in_rounds_unless_a_network_is_named(capsys) -> N
     options = "-n 3 -f 1 --profile synchronous --workers 1 --max-seconds 0.000001"
     status, text = checked(options, capsys)
     assert status == 3
-    assert "\nlock-step rounds; 1 sample, 2 labels" in text
+    assert "lock-step rounds; 2 samples, 2 labels" in text
     assert checked(f"{options} --network asynchronous", capsys)[0] == 2
 
 
@@ -181,13 +142,12 @@ def test_verbose_has_the_audit_and_the_first_screen_what_limits_a_holds(capsys) 
     _, verbose = checked(f"{TWO_NODES} --verbose", capsys)
     for audit in "\n  searched ", "\n  trusted ", " cases ", "\n  poqi check ":
         assert (audit in first, audit in verbose) == (False, True), audit
-    assert verbose.count("\nScope\n") == 2
+    assert verbose.count("\nScope\n") == 1
     few, more = (
         [(name, words.split()[0]) for name, words in verdict_lines(text)]
         for text in (first, verbose)
     )
-    assert {*few} <= {*more}
-    assert len(few) < len(more)
+    assert few == more
     assert first.count("--verbose") == first.count("only tested; --verbose lists them.\n") == 1
     assert ["ignored messages stay ignored" in text for text in (first, verbose)] == [False, True]
 
@@ -195,10 +155,11 @@ def test_verbose_has_the_audit_and_the_first_screen_what_limits_a_holds(capsys) 
 @pytest.mark.slow
 def test_a_verdict_has_the_same_words_everywhere(capsys) -> None:
     names = "agreement,integrity,termination"
-    options = f"-n 4 -f 1 --predictions ?AAB --views 1 --property {names} --workers 1"
+    case = "-n 4 -f 1 --network asynchronous --predictions ?AAB --views 1"
+    options = f"{case} --property {names} --workers 1"
     lines = verdict_lines(checked(options, capsys)[1])
     rows = json.loads(checked(f"{options} --json", capsys)[1])["results"]
-    result = poqi.check(4, 1, names, predictions="?AAB", views=1)
+    result = poqi.check(4, 1, names, network="asynchronous", predictions="?AAB", views=1)
     assert lines == verdict_lines(str(result))
     assert result.descriptions == {row["property"]: row["description"] for row in rows}
     summaries = ["holds for one sample and 1 view", "vacuous", "violated in 3 steps"]
@@ -214,23 +175,66 @@ def test_a_verdict_has_the_same_words_everywhere(capsys) -> None:
     )
 
 
-@pytest.mark.slow  # Runs a search.
-def test_hardened_has_four_verdicts_after_a_third_of_the_random_runs(monkeypatch, capsys) -> None:
+@pytest.mark.slow  # Runs a proof.
+def test_hardened_is_proved_and_then_tested_in_one_series_of_runs(monkeypatch, capsys) -> None:
     monkeypatch.setattr(Effort, "usual_runs", 9)
-    options = "-n 4 -f 1 --profile hardened --workers 1 --verbose"
-    status, text = checked(options, capsys)
+    status, text = checked("-n 4 -f 1 --profile hardened --workers 1 --verbose", capsys)
     assert status == 0
     lines = verdict_lines(text)
     assert lines[0][1].startswith("vacuous no node broadcasts")
-    assert lines[1:4] == [(name, "holds for 2 samples proof (z3)") for name in OF_THE_PAPER[1:]]
-    assert re.findall(r"(\d+) random runs", text) == ["4", "9"]
+    assert lines[1:4] == [(name, "holds proof (z3)") for name in OF_THE_PAPER[1:]]
+    assert re.findall(r"(\d+) random runs", text) == ["9"]
 
 
-def test_ctrl_c_during_the_four_reaches_the_caller(monkeypatch):
-    def stopped(question, *_):
-        return unanswered(question, Resource.CTRL_C)
-
-    monkeypatch.setattr(default_check, "answer", stopped)
+def test_ctrl_c_reaches_the_caller(monkeypatch):
+    monkeypatch.setattr(search, "answer", lambda asked, *_: unanswered(asked, Resource.CTRL_C))
     monkeypatch.setattr("poqi.checking.question_report.failure_notes", lambda *_: ())
     with pytest.raises(KeyboardInterrupt):
         poqi.check(4, 1)
+
+
+@pytest.mark.parametrize("other", [{"reason": "no proof"}, {"beyond": True}])
+def test_a_limit_is_not_blamed_for_what_has_another_reason(other) -> None:
+    question = Question(4, 1)
+    answer = unanswered(question, Resource.CASES)
+    assert build_verdict(question, answer, answer.results[1]).stopped_by is Resource.CASES
+    assert build_verdict(question, answer, replace(answer.results[1], **other)).stopped_by is None
+
+
+def test_a_trace_that_cannot_be_written_is_refused_before_the_search(tmp_path, monkeypatch, capsys):
+    monkeypatch.delattr(search, "answer")
+    assert main(["check", "-n", "4", "-f", "1", "--trace", str(tmp_path / "no" / "run.json")]) == 2
+    assert "there is no folder" in " ".join(capsys.readouterr().err.split())
+
+
+@pytest.mark.parametrize(("reading", "warns"), [("other_view=vote", True), ("reward=set", False)])
+def test_votes_on_other_views_get_a_warning_before_the_search(reading, warns, monkeypatch, capsys):
+    warnings = []
+
+    def answer(question, *_):
+        warnings.append(capsys.readouterr().err)
+        return unanswered(question, Resource.STATES)
+
+    monkeypatch.setattr(search, "answer", answer)
+    monkeypatch.setattr("poqi.checking.question_report.failure_notes", lambda *_: ())
+    checked(f"-n 4 -f 1 --reading {reading}", capsys)
+    assert ["may stay undetermined" in said for said in warnings] == [warns]
+
+
+@pytest.mark.slow  # Checks edited rules.
+def test_no_search_comes_before_the_random_runs(monkeypatch, capsys) -> None:
+    """A node follows a richer primary, which rules out the search by views."""
+    follows = (
+        "if node.state.rewards[node.primary] > node.reward:\n"
+        "        node.state = node.state._replace(prediction=(own := message.label))\n"
+        "    agrees = "
+    )
+    edit(monkeypatch, published, "on_preprepare", "agrees = ", follows)
+
+    def interrupt(*_):
+        raise KeyboardInterrupt
+
+    monkeypatch.setattr(InstanceSweep, "_search_until_change", interrupt)
+    found = json.loads(checked("-n 4 -f 1 --workers 1 --json", capsys)[1])
+    verdicts = {one["property"]: one["verdict"] for one in found["results"]}
+    assert verdicts["decided-validity"] == found["four_properties"]["verdict"] == "violated"

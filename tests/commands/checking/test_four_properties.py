@@ -32,9 +32,9 @@ def result_of(name: str, report: dict) -> dict:
 @pytest.mark.parametrize(
     "options",
     [
-        "-n 4 -f 1 --predictions AAAA",
+        "-n 4 -f 1 --network asynchronous --predictions AAAA",
         "-n 4 -f 1 --profile hardened --samples 1",
-        "-n 3 -f 1 --profile synchronous --network rounds",
+        "-n 3 -f 1 --profile synchronous --samples 1",
     ],
 )
 def test_the_four_come_first_and_one_sample_proves_no_order(options, capsys) -> None:
@@ -48,9 +48,9 @@ def test_the_four_come_first_and_one_sample_proves_no_order(options, capsys) -> 
 @pytest.mark.parametrize(
     "options",
     [
-        "-n 4 -f 1 --predictions AAAB --views 1",
-        "-n 3 -f 1 --profile synchronous --network rounds",
-        *in_soak("-n 4 -f 1 --profile hardened --byzantine 2"),
+        "-n 4 -f 1 --network asynchronous --predictions AAAB --views 1",
+        "-n 3 -f 1 --profile synchronous --samples 1",
+        *in_soak("-n 4 -f 1 --profile hardened --samples 1 --byzantine 2"),
     ],
 )
 def test_the_suggested_commands_give_the_missing_verdicts(options, capsys) -> None:
@@ -91,6 +91,8 @@ def test_the_suggested_commands_give_the_missing_verdicts(options, capsys) -> No
     ],
 )
 def test_a_property_with_nothing_to_break_says_why(name, options, reason, capsys) -> None:
+    options += "" if "--predictions" in options else " --samples 1"
+    options += "" if "--network" in options else " --network asynchronous"
     result = result_of(name, checked(f"{options} --property {name}", capsys))
     assert (result["verdict"], result["vacuous"]) == ("holds", bool(reason))
     assert reason in (result["reason"] or "")
@@ -99,7 +101,7 @@ def test_a_property_with_nothing_to_break_says_why(name, options, reason, capsys
 @pytest.mark.slow  # Runs a search.
 def test_a_lost_broadcast_violates_validity(tmp_path, capsys) -> None:
     trace = str(tmp_path / "run.json")
-    options = "-n 2 -f 0 --profile synchronous --network lossy --losses 1 --property validity"
+    options = "-n 2 -f 0 --profile synchronous --samples 1 --losses 1 --property validity"
     assert main(["check", *options.split(), "--trace", trace]) == 1
     assert "without the prediction" in " ".join(capsys.readouterr().out.split())
     assert main(["trace", "replay", trace]) == 0
@@ -193,7 +195,9 @@ def test_side_by_side_too_many_nodes_get_commands_that_work(capsys, monkeypatch)
 
 @pytest.mark.slow
 def test_the_first_run_is_kept_on_request(capsys) -> None:
-    options = "-n 5 -f 1 --predictions ?AABB --views 1 --property total-order"
+    options = (
+        "-n 5 -f 1 --network asynchronous --predictions ?AABB --views 1 --property total-order"
+    )
     result = result_of("total-order", checked(f"{options} --first", capsys))
     assert (result["verdict"], result["shortest"]) == ("violated", False)
 
@@ -229,7 +233,8 @@ def side_by_side(capsys, monkeypatch):
 def test_side_by_side_a_violation_has_its_sentence_and_its_command(side_by_side) -> None:
     assert side_by_side("agreement")[:3] == [
         "agreement: a run violates it.",
-        "  poqi check -n 4 -f 1 --network rounds --predictions '?AAB' --property agreement --first",
+        "  poqi check -n 4 -f 1 --samples 1 --network rounds --predictions '?AAB' "
+        "--property agreement --first",
         "",
     ]
 
@@ -262,7 +267,7 @@ def test_side_by_side_named_samples_are_offered_for_the_papers_violations_among_
             "total-order",
             " --samples 2 --network rounds --property total-order --trace out.itf.json",
         ),
-        ("participation", ""),
+        ("participation", " --samples 2 --network rounds"),
     ],
 )
 def test_side_by_side_ends_with_the_next_command(violated, rest, options, side_by_side) -> None:
@@ -338,7 +343,7 @@ def test_above_seven_nodes_a_run_is_neither_shrunk_nor_explained(
     assert main(["compare", "--paper", "-n", str(nodes), "-f", "1", "--workers", "1"]) == 0
     printed = capsys.readouterr().out
     assert any(shrinks) == ("agreement: node 0 lied." in printed) == is_explained
-    assert f"  poqi check -n {nodes} -f 1 --network rounds --predictions " in printed
+    assert f"  poqi check -n {nodes} -f 1 --samples 2 --network rounds --predictions " in printed
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ import pytest
 from poqi.main import main
 from tests.checker.helpers.check_command import refusal, report
 
-SMALL = "-n 2 -f 0 --predictions AA --views 1"
+SMALL = "-n 2 -f 0 --network asynchronous --predictions AA --views 1"
 
 
 @pytest.mark.parametrize(
@@ -61,7 +61,9 @@ def test_a_name_of_a_custom_property_can_have_a_comma(given: str, names, tmp_pat
 
 @pytest.mark.slow  # Runs a search.
 def test_the_reason_for_vacuous_covers_that_of_each_case() -> None:
-    question = "-n 4 -f 1 --network rounds --fault silence --views 1 --property agreement"
+    question = (
+        "-n 4 -f 1 --samples 1 --network rounds --fault silence --views 1 --property agreement"
+    )
     (whole,) = report(f"{question} --faulty-nodes 3")["results"]
     reasons = {
         report(f"{question} --predictions {pattern}")["results"][0]["reason"]
@@ -82,7 +84,7 @@ def test_the_reason_for_vacuous_covers_that_of_each_case() -> None:
 )
 def test_a_printed_command_repeats_the_options_that_matter(protocol: str, options) -> None:
     given = " ".join(options).replace("--predictions", "--predictions AA?")
-    found = report(f"-n 3 -f 1 --network rounds {protocol} {given} --first")
+    found = report(f"-n 3 -f 1 --samples 1 --network rounds {protocol} {given} --first")
     commands = [one["command"] for one in found["unchecked"] + found["results"] if one["command"]]
     assert commands
     for command in commands:
@@ -117,11 +119,13 @@ def test_a_low_level_model_is_checked_with_and_without_named_properties(tmp_path
 @pytest.mark.slow
 def test_a_verdict_for_one_sample_says_so_and_names_the_command_for_two(capsys) -> None:
     question = "poqi check -n 4 -f 1 --views 1"
-    options = "--predictions ?AAB --property agreement,total-order --workers 1 --verbose"
+    options = "--network asynchronous --predictions ?AAB --property agreement,total-order"
+    options += " --workers 1 --verbose"
     assert main([*question.split()[1:], *options.split()]) == 0
     out = capsys.readouterr().out
     assert "; 1 sample, 1 view, predictions ?AAB\n" in out
     assert (
         "for a verdict on agreement and total-order with two samples:\n"
-        f"  {question} --predictions '?AAB,?AAB' --property agreement,total-order\n"
+        f"  {question} --samples 2 --network asynchronous --predictions '?AAB,?AAB' "
+        "--property agreement,total-order\n"
     ) in out

@@ -9,18 +9,16 @@ from dataclasses import replace
 import pytest
 
 import poqi
-from poqi.checking import scope_text
 from poqi.checking.follow_ups import group_follow_ups, spell_follow_ups, suggest_check
-from poqi.checking.question_report import QuestionReport, spell_notes
+from poqi.checking.question_report import QuestionReport
 from poqi.checking.scope import Scope
 from poqi.checking.scope_text import SAME_ROUND, describe_faults, tabulate_scope
 from poqi.checking.verdicts import build_verdict
 from poqi.comparing.comparison import Comparison
 from poqi.main import main
 from poqi_checker.budget import Resource
-from poqi_checker.poqi_protocol.conformance.explanation import Premise
 from poqi_checker.poqi_protocol.planner.notes import list_obstacles, select_main_notes
-from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Obstacle
+from poqi_checker.poqi_protocol.results.verdicts import Obstacle
 from poqi_checker.poqi_protocol.search_by_views import conditions
 from poqi_checker.reasons import CausedByRules
 from poqi_checker.separate_views import obstacle_in_options
@@ -85,10 +83,10 @@ def test_synchronous_agrees_only_if_no_model_is_a_round_late(delay) -> None:
 )
 def test_a_holds_of_an_edited_published_protocol_names_two_tests(options, advice, monkeypatch):
     open_one, holds = (QuestionReport(scope_of(asked(**options), holds=h), ()) for h in (0, 1))
-    assert spell_notes([holds], is_verbose=False) == []
+    assert holds.spell_notes(is_verbose=False) == []
     monkeypatch.setattr(rules, "EARNED", 2)
-    assert spell_notes([open_one], is_verbose=False) == []
-    lines = spell_notes([open_one, holds], is_verbose=False)
+    assert open_one.spell_notes(is_verbose=False) == []
+    lines = holds.spell_notes(is_verbose=False)
     assert [line.partition(" with ")[2] for line in lines] == advice
 
 
@@ -125,8 +123,7 @@ def hindered(question, reason: str):
     [(CausedByRules("this edit leaks"), True), ("its size rules it out", False)],
 )
 def test_the_cause_of_an_obstacle_counts_and_not_its_words(reason, is_shown, monkeypatch, capsys):
-    for module in "search", "default_check":
-        monkeypatch.setattr(f"poqi.checking.{module}.answer", lambda one, *_: hindered(one, reason))
+    monkeypatch.setattr("poqi.checking.search.answer", lambda one, *_: hindered(one, reason))
     command = ["check", "-n", "4", "-f", "1", "--profile", "synchronous"]
     main(command)
     assert (reason in " ".join(capsys.readouterr().out.split())) == is_shown
@@ -153,11 +150,14 @@ def test_a_broken_premise_is_caused_by_the_rules(broken, monkeypatch) -> None:
 
 @pytest.mark.slow
 def test_other_obstacles_are_left_to_verbose_and_to_the_fields(capsys) -> None:
-    options = "-n 4 -f 1 --fault silence --predictions AAA? --property agreement --max-states 1"
+    options = "-n 4 -f 1 --network asynchronous --fault silence --predictions AAA?"
+    options += " --property agreement --max-states 1"
     for flags in [], ["--verbose"], ["--json"]:
         assert main(["check", *options.split(), *flags]) == 3
         assert ("cannot settle" in capsys.readouterr().out) == bool(flags)
-    result = poqi.check(4, 1, "agreement", fault="silence", predictions="AAA?", max_states=1)
+    result = poqi.check(
+        4, 1, "agreement", network="asynchronous", fault="silence", predictions="AAA?", max_states=1
+    )
     assert "cannot settle" in result.notes[0]
 
 
@@ -181,11 +181,3 @@ def test_other_obstacles_are_left_to_verbose_and_to_the_fields(capsys) -> None:
 def test_a_command_with_only_random_runs_is_offered_to_try(name, options, purpose) -> None:
     follow_up = suggest_check("paper", asked(name, **options), name, "without a limit")
     assert next(spell_follow_ups(group_follow_ups([follow_up]))).startswith(purpose)
-
-
-def test_several_sizes_share_the_words_of_a_premise(monkeypatch) -> None:
-    monkeypatch.setattr(scope_text, "only_tested_of_the_code", lambda one: Premise("it", one.nodes))
-    results = (holding("agreement", method=CheckMethod.BROADCAST),)
-    questions = [asked(readings=SYNCHRONOUS, nodes=n, network="rounds") for n in (5, 7)]
-    scopes = [Scope("synchronous", one, found(one, results=results)) for one in questions]
-    assert dict(scope_text.merge_limits(*scopes))["only tested"] == "it at N=5 and 7"

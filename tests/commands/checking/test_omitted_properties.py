@@ -13,7 +13,7 @@ from poqi.main import main
 from poqi.replaying.fate import find_fate
 from tests.checker.helpers.check_command import refusal, report
 
-HARDENED = "-n 4 -f 1 --profile hardened"
+HARDENED = "-n 4 -f 1 --profile hardened --samples 1"
 PROOF = f"  poqi check {HARDENED} --network partially-synchronous --property termination\n"
 
 
@@ -42,7 +42,8 @@ def test_table_python_and_compare_say_the_same_of_validity(options, word) -> Non
     result = poqi.check(4, 1, predictions="AAAA", max_seconds=0, **options)
     assert re.search(rf"^validity +{word}  ", str(result), re.M)
     assert result.descriptions["validity"].startswith(word)
-    assert "validity" not in result.verdicts
+    assert ("validity" in result.not_checked) == (word == "not checked")
+    assert ("validity" in result.verdicts) == (word != "not checked")
     flags = " ".join(f"--{name} {value}" for name, value in options.items())
     fields = report(f"-n 4 -f 1 --predictions AAAA --max-seconds 1e-9 {flags}")
     table = Comparison(fields, fields).as_text(is_verbose=False).partition("\nproperty ")[2]
@@ -78,8 +79,16 @@ def test_termination_with_few_lies_is_searched_without_a_warning(options, check)
 @pytest.mark.parametrize(
     ("views", "rules", "options"),
     [
-        (4, {"profile": "hardened"}, "--profile hardened --network partially-synchronous"),
-        (1, {"readings": {"timeout": "vote"}}, "--reading timeout=vote --network rounds"),
+        (
+            4,
+            {"profile": "hardened"},
+            "--profile hardened --samples 1 --network partially-synchronous",
+        ),
+        (
+            1,
+            {"readings": {"timeout": "vote"}},
+            "--reading timeout=vote --samples 1 --network rounds",
+        ),
     ],
 )
 def test_a_replay_suggests_a_check_that_can_have_a_verdict(views, rules, options) -> None:
@@ -90,11 +99,11 @@ def test_a_replay_suggests_a_check_that_can_have_a_verdict(views, rules, options
 
 @pytest.mark.slow
 def test_no_verdict_is_promised_where_termination_has_no_proof(check) -> None:
-    out, _ = check("-n 3 -f 1 --profile hardened")
+    out, _ = check("-n 3 -f 1 --samples 1 --profile hardened")
     assert re.search(r"^termination +not checked", out, re.M)
     assert "no protocol can promise it in an asynchronous network" in out
     assert "to try termination in random runs under partial synchrony:" in out
-    _, err = check("-n 3 -f 1 --profile hardened --property termination")
+    _, err = check("-n 3 -f 1 --samples 1 --profile hardened --property termination")
     assert "asynchronous network; random runs test it with" in err
 
 

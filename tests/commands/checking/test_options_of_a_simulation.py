@@ -52,18 +52,26 @@ def test_only_the_first_violation_is_written_and_none_that_is_too_long(
     tmp_path, capsys, monkeypatch
 ):
     file = str(tmp_path / "run.json")
-    options = "-n 2 -f 0 --predictions AB --property agreement,total-order --runs 20 --seed 1"
+    options = (
+        "-n 2 -f 0 --network asynchronous --predictions AB --property agreement,total-order "
+        "--runs 20 --seed 1"
+    )
     assert main(["simulate", *options.split(), "--workers=1", "--json", "--trace", file]) == 1
     results = json.loads(capsys.readouterr().out)["results"]
     assert [result["trace"] for result in results] == [file, None]
     monkeypatch.setattr(simulation, "is_too_large", lambda run: True)
-    result = poqi.simulate(2, 0, "agreement", predictions="AB", runs=20, seed=1)
+    result = poqi.simulate(
+        2, 0, "agreement", predictions="AB", runs=20, seed=1, network="asynchronous"
+    )
     assert (result.holds, result.counterexamples) == (False, {})
 
 
 def test_a_missing_trace_is_explained(tmp_path, capsys, monkeypatch) -> None:
     def told(predictions: str) -> str:
-        options = f"-n 2 -f 0 --predictions {predictions} --property agreement --runs 5 --seed 1"
+        options = (
+            f"-n 2 -f 0 --network asynchronous --predictions {predictions} --property agreement "
+            "--runs 5 --seed 1"
+        )
         main(["simulate", *options.split(), "--workers=1", "--trace", str(tmp_path / "run.json")])
         out, err = capsys.readouterr()
         assert "poqi trace shrink" not in out

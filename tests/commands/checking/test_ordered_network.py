@@ -100,7 +100,7 @@ def test_with_three_nodes_only_a_holds_carries_over_from_rounds() -> None:
 
 @pytest.mark.slow
 def test_vacuous_carries_over() -> None:
-    (result,) = report("-n 4 -f 1 --network ordered --property integrity")["results"]
+    (result,) = report("-n 4 -f 1 --samples 1 --network ordered --property integrity")["results"]
     assert (result["vacuous"], result["method"]) == (True, "exhaustive for each view")
     assert "--network ordered" in result["command"]
 
@@ -119,7 +119,7 @@ def test_a_holds_that_no_ordered_run_tests_is_vacuous() -> None:
 @pytest.mark.slow
 def test_a_property_that_fails_at_the_start_has_a_run_without_steps() -> None:
     entry = Property("never", "fails", Facet.HISTORY, lambda *_: Violation("it fails", ()))
-    result = poqi.check(3, 1, network="ordered", properties=[entry])
+    result = poqi.check(3, 1, network="ordered", properties=[entry], samples=1)
     assert result.counterexamples["never"].trace.steps == 0
 
 
@@ -189,9 +189,12 @@ def test_the_violations_of_small_clusters(size, profile, readings, names) -> Non
     ("command", "status"),
     [
         (f"simulate {NAMED} --seed 0 --runs 100 --workers 1", 1),
-        ("simulate -n 4 -f 1 --network ordered --fault silence --seed 0 --runs 20 --workers 1", 1),
-        # This violation needs a second sample, and so is beyond the question.
-        ("check -n 4 -f 1 --network ordered --property agreement", 0),
+        (
+            "simulate -n 4 -f 1 --samples 1 --network ordered --fault silence "
+            "--seed 0 --runs 20 --workers 1",
+            1,
+        ),
+        ("check -n 4 -f 1 --network ordered --property agreement", 1),
     ],
 )
 def test_every_saved_run_keeps_the_order(command: str, status: int, run) -> None:

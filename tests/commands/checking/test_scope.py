@@ -94,18 +94,6 @@ def test_termination_alone_has_no_bound_on_the_ballots() -> None:
     assert bounds == [True, False]
 
 
-def test_two_scopes_merge_into_one_table_that_says_each_thing_once() -> None:
-    first = answered("FULL")
-    second = answered("PROOF")
-    second = replace(second, question=replace(second.question, samples=2))
-    assert scope_text.merge_limits(first, second) == [
-        *scope_text.merge_limits(first, None)[:3],
-        ("bounds", "2 ballots per sample; with 2 samples, any number of ballots"),
-        ("assumed", ""),
-        ("only tested", "the rest; ignored messages stay ignored (the plain search)"),
-    ]
-
-
 @pytest.mark.parametrize(
     ("methods", "runs", "tested"),
     [

@@ -8,7 +8,6 @@ from poqi.checking import follow_ups, question_report
 from poqi.checking.question_report import QuestionReport, build_report
 from poqi.checking.scope import Scope
 from poqi.checking.spelling import spell_violation
-from poqi.checking.verdict_table import Row, VerdictTable, format_table
 from poqi.main import main
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult
@@ -42,8 +41,8 @@ def test_the_command_names_the_safety_that_holds(is_verbose) -> None:
         PropertyResult("total-order", Verdict.VIOLATED),
     )
     command = (
-        "poqi check -n 4 -f 1 --views 2 --network rounds --property agreement,unanimity "
-        "--engine plain"
+        "poqi check -n 4 -f 1 --views 2 --samples 1 --network rounds "
+        "--property agreement,unanimity --engine plain"
     )
     assert (command in commands_in(answer.advise(is_verbose))) == is_verbose
     in_json = [one["command"] for one in answer.list_fields(None)["follow_ups"]]
@@ -101,17 +100,3 @@ def test_a_hint_says_so_if_the_engine_would_refuse_it() -> None:
     question = asked(engine="composed", network="rounds", samples=2)
     check = follow_ups.suggest_check("paper", question, "termination")
     assert (check.change, "--engine" in check.command) == ("without the engine views", False)
-
-
-@pytest.mark.parametrize(("length", "second"), [(40, "violated  random run"), (41, "violated")])
-def test_a_method_stands_beside_its_verdict(length: int, second: str) -> None:
-    method = "m" * length
-    rows = [
-        Row("agreement", "holds", [method], failing_samples=2),
-        Row("unanimity", "holds", ["search", "d" * 44], "r" * 44),
-    ]
-    assert format_table(VerdictTable("", "", [("", rows)])).splitlines()[3:6] == [
-        f"           1 sample{' ' * length} 2 samples",
-        f"agreement  holds  {method}  {second}",
-        "unanimity  holds  search",
-    ]

@@ -10,7 +10,10 @@ from poqi.main import main
 
 Capture = pytest.CaptureFixture[str]
 
-BROKEN = "simulate -n 4 -f 1 --reading check_final=no --property decided-validity --seed 1"
+BROKEN = (
+    "simulate -n 4 -f 1 --samples 1 --network asynchronous --reading check_final=no "
+    "--property decided-validity --seed 1"
+)
 
 
 def report(capsys: Capture, command: str) -> tuple[int, dict[str, object]]:
@@ -61,7 +64,9 @@ def test_what_a_crash_breaks_is_handed_over_and_replays(
     capsys: Capture, tmp_path: Path, network: str
 ) -> None:
     path = tmp_path / "out.itf.json"
-    command = "simulate -n 4 -f 1 --seed 1 --runs 20 --fault crash --property termination"
+    command = (
+        "simulate -n 4 -f 1 --samples 1 --seed 1 --runs 20 --fault crash --property termination"
+    )
     assert main([*command.split(), "--network", *network.split(), "--trace", str(path)]) == 1
     assert f"termination: poqi trace shrink {path} | poqi show -" in capsys.readouterr().out
     assert main(["trace", "replay", str(path)]) == 0
@@ -86,7 +91,10 @@ def test_a_forged_final_decision_needs_the_lax_reading(capsys: Capture) -> None:
 
 @pytest.mark.slow  # Plays many random runs.
 def test_finding_nothing_is_undetermined_whatever_was_tried(capsys: Capture) -> None:
-    command = "simulate -n 4 -f 1 --property agreement --runs 20 --seed 3"
+    command = (
+        "simulate -n 4 -f 1 --samples 1 --network asynchronous --property agreement "
+        "--runs 20 --seed 3"
+    )
     assert main(command.split()) == 3
     out = capsys.readouterr().out
     assert "\nagreement  undetermined  20 random runs; no violation was found\n" in out
@@ -102,7 +110,10 @@ def test_a_new_seed_is_drawn_and_told(capsys: Capture) -> None:
 
 
 def test_a_premise_that_never_occurs_is_told(capsys: Capture) -> None:
-    command = "simulate -n 3 -f 0 --predictions ABB --property unanimity --runs 5 --seed 1"
+    command = (
+        "simulate -n 3 -f 0 --network asynchronous --predictions ABB --property unanimity "
+        "--runs 5 --seed 1"
+    )
     assert main(command.split()) == 3
     assert "5 random runs; its premise never occurred\n" in capsys.readouterr().out
 
@@ -115,7 +126,10 @@ def test_a_run_that_no_trace_file_holds_is_told_by_its_number(
 
     The command instead prints the number of the run, with which the user can reproduce it.
     """
-    command = "simulate -n 100 -f 33 --property termination --seed 1 --first-run 4 --runs 1"
+    command = (
+        "simulate -n 100 -f 33 --samples 1 --network asynchronous --property termination "
+        "--seed 1 --first-run 4 --runs 1"
+    )
     assert main([*command.split(), "--trace", str(tmp_path / "out.itf.json")]) == 1
     err = capsys.readouterr().err
     assert "run 4, which violates termination, is too long for a trace file" in err

@@ -108,12 +108,12 @@ def test_an_option_changes_only_its_own_value(options, changes, words, checks, c
     ],
 )
 def test_a_size_without_a_verdict_gets_its_reason(nodes, status, words, checks, capsys) -> None:
-    assert check(f"-n {nodes} -f 1 --property agreement") == status
+    assert check(f"-n {nodes} -f 1 --samples 2 --property agreement") == status
     assert words in capsys.readouterr().out
 
 
 def test_json_has_one_object_a_line_and_nothing_else(checks, capsys) -> None:
-    assert check("-n 2,4,30 -f 1 --json") == 3
+    assert check("-n 2,4,30 -f 1 --samples 2 --json") == 3
     out, err = capsys.readouterr()
     rows = [json.loads(line) for line in (checks[0].before.out + out).splitlines()]
     assert [
@@ -157,7 +157,7 @@ def test_misuse_is_refused_at_once(options, words, checks) -> None:
 
 
 def test_sizes_that_are_all_refused_keep_their_own_reasons(capsys) -> None:
-    assert check("-n 30,40,600 -f 1") == 2
+    assert check("-n 30,40,600 -f 1 --samples 2") == 2
     assert "N=600 f=1: the question spans 1200 views" in capsys.readouterr().err
 
 

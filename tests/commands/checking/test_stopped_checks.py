@@ -82,7 +82,16 @@ def test_only_the_command_takes_sigterm_and_only_while_it_checks(monkeypatch) ->
         return search(asked, *engines)
 
     monkeypatch.setattr(parallel, "answer_instance", noting)
-    poqi.check(3, 1, "agreement", fault="silence", views=1, samples=1, engine="full")
+    poqi.check(
+        3,
+        1,
+        "agreement",
+        fault="silence",
+        views=1,
+        samples=1,
+        engine="full",
+        network="asynchronous",
+    )
     assert handlers == {signal.SIG_DFL}
     report(SAFETY)
     assert len(handlers) == 2

@@ -69,7 +69,7 @@ def test_only_a_cross_check_of_this_very_question_lifts_the_mark(
     ("options", "ending"),
     [
         ({"network": "rounds"}, "--network rounds --property agreement --engine plain"),
-        ({"engine": "composed"}, "-f 1 --property agreement --engine reduced"),
+        ({"engine": "composed"}, "asynchronous --property agreement --engine reduced"),
         ({"network": "lossy", "losses": 1}, "--losses 1 --property agreement --engine reduced"),
         (
             {"network": "rounds", "abstract": ("heard",)},
@@ -112,7 +112,7 @@ def test_the_answer_ends_with_a_command_whose_holds_has_no_mark(network, monkeyp
 @pytest.mark.slow
 def test_python_has_the_mark_unless_the_cross_check_has_finished(monkeypatch) -> None:
     harmless(monkeypatch)
-    quick = poqi.check(3, 1, "agreement", samples=1, views=1)
+    quick = poqi.check(3, 1, "agreement", samples=1, views=1, network="asynchronous")
     assert (quick.verdicts, quick.premises_only_tested) == ({"agreement": "holds"}, ("agreement",))
     assert all(MARK in text for text in (repr(quick), str(quick), quick.descriptions["agreement"]))
     confirmed = poqi.check(3, 1, "agreement", samples=1, views=1, network="rounds")
@@ -135,6 +135,7 @@ def test_compare_has_the_mark_in_its_table_and_ends_with_the_command(tmp_path: P
     copy_with(tmp_path, "protocols/published.py", ("def rewarded", "reward + EARNED", "1 + reward"))
     unchanged = shutil.copytree(CORE, tmp_path / "old" / CORE.name)
     words = "poqi", "compare", *SMALL.split(), "--unchanged", str(unchanged), "--workers", "1"
+    words += "--network", "asynchronous"
     lines = run_with(tmp_path, *words).out.splitlines()
     assert " ".join(" ".join(lines).split()).partition("unchanged yours")[2].count(MARK) == 1
     assert [line for line in lines if "--engine" in line] == [lines[-1]]

@@ -44,9 +44,9 @@ def held(method: CheckMethod, readings=PAPER, **options) -> Scope:
     return Scope(profile, question, found(question, results=results, random_runs=1))
 
 
-def only_tested(scope: Scope, second: Scope | None = None) -> list[str]:
+def only_tested(scope: Scope) -> list[str]:
     """Return the premises that the JSON lists as only tested."""
-    return dict(scope_text.merge_limits(scope, second))["only tested"].split("; ")
+    return dict(scope_text.list_limits(scope))["only tested"].split("; ")
 
 
 @pytest.mark.parametrize(
@@ -94,9 +94,13 @@ def test_a_shortcut_that_the_rules_forbid_is_not_trusted(monkeypatch) -> None:
 
 
 def test_beside_another_method_the_premises_name_theirs() -> None:
-    scopes = held(CheckMethod.PROOF, HARDENED), held(CheckMethod.COMPOSED)
-    views = f"{', '.join([*VIEWS, *LIES])} (the search by views)"
-    assert only_tested(*scopes) == ["the code", views]
+    question = asked("agreement,unanimity", HARDENED)
+    methods = {"agreement": CheckMethod.PROOF, "unanimity": CheckMethod.FULL}
+    results = tuple(holding(name, method=method) for name, method in methods.items())
+    proved, searched = only_tested(Scope("hardened", question, found(question, results=results)))
+    assert proved == "the code"
+    assert searched.startswith(IGNORED)
+    assert searched.endswith("(the plain search)")
 
 
 def test_verbose_names_what_was_watched_of_edited_rules(monkeypatch) -> None:

@@ -76,7 +76,8 @@ def test_without_a_lost_proposal_in_random_runs_it_is_undetermined(capsys) -> No
 @pytest.mark.slow
 def test_an_earlier_trace_of_validity_replays_as_participation(tmp_path, capsys) -> None:
     file = tmp_path / "run.json"
-    result_of(f"--predictions AABB --property participation --first --trace {file}", capsys)
+    case = "--network asynchronous --predictions AABB"
+    result_of(f"{case} --property participation --first --trace {file}", capsys)
     file.write_text(file.read_text("utf-8").replace("participation", "validity"), "utf-8")
     assert main(["trace", "replay", str(file), "--json"]) == 0
     assert json.loads(capsys.readouterr().out)["property"] == "participation"

@@ -1,24 +1,23 @@
-"""The table of a check: its lines, its counts, the second sample, and the run that it saves."""
+"""The table of a check: its lines, its counts, and the run that it saves."""
 
 import json
 import re
 import shlex
 import signal
-import warnings
 from random import Random
 
 import pytest
 
 import poqi
 import poqi_traces
-from poqi.checking import default_check, report
+from poqi.checking import report
 from poqi.checking.verdict_table import Row, VerdictTable, format_table
 from poqi.main import main
 from poqi_core.properties import OF_THE_PAPER
 from tests.commands.command_line.test_width import too_wide
 
 TAUGHT = "-n 4 -f 1 --samples 2 --network rounds"
-SMALL = "-n 4 -f 1 --predictions ?AAB --views 1"
+SMALL = "-n 4 -f 1 --network asynchronous --predictions ?AAB --views 1"
 
 
 @pytest.fixture(autouse=True)
@@ -57,7 +56,7 @@ def test_any_row_has_one_line_and_no_reason_is_lost() -> None:
             for _ in range(random.randint(1, 12))
         ]
         pointer = "see " * random.randint(0, 25)
-        table = VerdictTable("protocol", "faults", [("bounds", rows)], pointer=pointer.strip())
+        table = VerdictTable("protocol", "faults", "bounds", rows, pointer=pointer.strip())
         text = format_table(table)
         assert too_wide(text) == []
         lines = text.split("\n\n")[1].splitlines()
@@ -80,14 +79,10 @@ def test_the_screen_has_room_and_the_trace_is_the_split(options, capsys) -> None
     assert (tuple(names[:4]), len({*names})) == (OF_THE_PAPER, len(names))
     assert re.fullmatch(r"one node alone, [\d,]+ states", rows_of(out)[2][2])
     pointer = "Counterexample to agreement: poqi show out.itf.json\n"
-    apart = (
-        "5 violated, 4 hold, 1 vacuous. With --samples 2, random runs violate\n"
-        "total-order-strict, decided-validity and unanimity.\n"
-    )
-    terms = ["vacuous"] * (options != TAUGHT) + ["total-order-strict", "decided-validity"]
+    terms = ["total-order-strict", "decided-validity"]
     assert re.findall(r"(\S+) = ", " ".join(out.split())) == terms
-    assert (" lied: " in out) == (options == TAUGHT)
-    assert out.endswith(f"8 violated, 2 hold. {pointer}" if options == TAUGHT else pointer + apart)
+    assert " lied: " in out
+    assert out.endswith(f"8 violated, 2 hold. {pointer}")
     trace = poqi_traces.read("out.itf.json")
     assert (trace.violation.property, len(trace.run.faulty)) == ("agreement", 1)
     main(["trace", "replay", "out.itf.json", "--reading", "name_sample=yes"])
@@ -97,7 +92,7 @@ def test_the_screen_has_room_and_the_trace_is_the_split(options, capsys) -> None
 @pytest.mark.slow
 def test_python_prints_the_table_of_the_command_and_json_has_its_states(check) -> None:
     _, out, _ = check(SMALL)
-    printed = str(poqi.check(4, 1, predictions="?AAB", views=1))
+    printed = str(poqi.check(4, 1, network="asynchronous", predictions="?AAB", views=1))
     assert printed.split("\n\n")[:2] == out.split("\n\n")[:2]
     assert ("--verbose" in printed, "--trace" in printed) == (False, False)
     found = json.loads(check(f"{SMALL} --json")[1])
@@ -110,43 +105,22 @@ def test_python_prints_the_table_of_the_command_and_json_has_its_states(check) -
 
 @pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("name", ["agreement", "total-order", "unanimity"])
-def test_a_pass_that_a_second_sample_overturns_gets_a_second_column(name, check) -> None:
+def test_what_needs_a_second_sample_is_violated_unless_one_is_stated(name, check) -> None:
     question = f"-n 4 -f 1 --property {name}"
-    status, out, err = check(f"{question} --trace run.json")
-    assert re.search(rf"1 sample +2 samples\n{name}  (holds|vacuous)  \w.* states  violated", out)
-    assert (status, "(status 0)" in out.splitlines()[-2]) == (0, True)
-    assert out.endswith(f"With --samples 2, a random run violates {name}.\n")
-    assert f"with --samples 2, {name} is violated" in err
-    assert ("JSON" in err, "exit status" in err) == (False, True)
+    status, out, err = check(f"{question} --first --trace run.json")
+    assert (status, rows_of(out)[-1][:2], err) == (1, [name, "violated"], "")
     trace = poqi_traces.read("run.json")
     assert (trace.violation.property, trace.run.config.samples) == (name, 2)
     assert len(poqi_traces.replay(trace)) == trace.steps
-    _, out, again = check(f"{question} --json")
-    assert ('"results"' in again, json.loads(out)["verdict"]) == (True, "holds")
-    assert check(f"{question} --samples 2 --first")[0] == 1
     status, out, err = check(f"{question} --samples 1 --trace other.json")
     assert (status, "violated" in out) == (0, False)
     assert err == "no counterexample was found; other.json was not written"
 
 
-@pytest.mark.slow  # Shrinks runs.
-def test_python_warns_of_a_second_sample_and_keeps_its_fields() -> None:
-    with pytest.warns(UserWarning, match="with samples=2, agreement, .* verdicts") as caught:
-        result = poqi.check(4, 1)
-    assert ("status" in str(caught[0].message), caught[0].filename) == (False, __file__)
-    assert result.verdicts["agreement"] == "holds"
-    assert next(iter(result.counterexamples)) == "view-consistency"
-    assert result.counterexample is result.four_properties.counterexamples["agreement"]
-    assert result.counterexample._repr_html_() in result._repr_html_()
-    with pytest.warns(UserWarning, match="and for its status"):
-        assert poqi.check(4, 1, "agreement").counterexample is None
-    with warnings.catch_warnings(action="error"):
-        assert poqi.check(4, 1, "agreement", samples=1)
-
-
 @pytest.mark.parametrize("command", ["check", "simulate --runs 5 --seed 1"])
 def test_the_trace_is_of_the_first_line_whatever_the_order_of_the_options(command, capsys) -> None:
-    options = "-n 2 -f 0 --predictions AB --property view-consistency,agreement --workers 1"
+    options = "-n 2 -f 0 --network asynchronous --predictions AB --workers 1"
+    options += " --property view-consistency,agreement"
     main([*command.split(), *options.split(), "--trace", "my run.json"])
     out = capsys.readouterr().out
     assert [row[:2] for row in rows_of(out)] == [
@@ -178,29 +152,9 @@ def test_ctrl_c_while_the_run_is_saved_loses_no_verdict(check, monkeypatch) -> N
     assert (status, [row[1] for row in rows_of(out)]) == (1, ["holds", "violated"])
 
 
-@pytest.mark.slow
-def test_ctrl_c_between_the_two_groups_keeps_the_four(check, monkeypatch) -> None:
-    answer = default_check.answer
-
-    def answer_and_interrupt(*asked):
-        answered = answer(*asked)
-        signal.raise_signal(signal.SIGINT)
-        return answered
-
-    monkeypatch.setattr(default_check, "answer", answer_and_interrupt)
-    before = signal.getsignal(signal.SIGINT)
-    try:
-        status, out, _ = check("-n 2 -f 0")
-    finally:
-        signal.signal(signal.SIGINT, before)
-    verdicts = [row[1] for row in rows_of(out)]
-    assert verdicts[:4] == ["holds", "violated", "holds for 2 samples", "violated"]
-    assert (status, verdicts[-1]) == (1, "undetermined")
-
-
-def test_the_help_explains_the_bounds_and_teaches_a_check_that_states_them(check) -> None:
+def test_the_help_explains_the_bounds_and_begins_with_the_default_check(check) -> None:
     explained, _, named = check("--help")[1].partition("more options")
-    assert f"Examples:\n  poqi check {TAUGHT} --trace out.itf.json\n" in explained
+    assert "Examples:\n  poqi check -n 4 -f 1\n" in explained
     for option in "samples", "views", "labels", "fault", "network":
         assert f"\n  --{option} " in explained
     assert ("--members" in explained, "--members" in named) == (False, True)
@@ -209,7 +163,7 @@ def test_the_help_explains_the_bounds_and_teaches_a_check_that_states_them(check
 @pytest.mark.parametrize(("width", "fits"), [(80, True), (81, False)])
 def test_each_part_joins_its_line_if_that_has_at_most_80_columns(width: int, fits: bool) -> None:
     def lines(row: Row, bounds: str = "b", pointer: str = "") -> list[str]:
-        table = VerdictTable("p", "faults", [(bounds, [row])], pointer=pointer)
+        table = VerdictTable("p", "faults", bounds, [row], pointer=pointer)
         return format_table(table).splitlines()
 
     def filling(start: str) -> str:
@@ -236,12 +190,3 @@ def test_the_help_names_the_properties_of_the_table(command, options, monkeypatc
     named = re.search(r"default for paper: (.*)\)", capsys.readouterr().out)[1]
     main([command, *options.split(), "--workers", "1"])
     assert named.split(", ") == [row[0] for row in rows_of(capsys.readouterr().out)]
-
-
-@pytest.mark.parametrize(("length", "is_head"), [(19, True), (20, False)])
-def test_bounds_head_the_first_column_if_they_fit_its_longest_line(length, is_head) -> None:
-    rows = [Row("agreement", "holds", ["abc"], failing_samples=2), Row("b", "holds")]
-    bounds = "x" * (length + 2)
-    lines = format_table(VerdictTable("p" * 80, "faults", [(bounds, rows)])).splitlines()
-    assert (f"{bounds}  2 samples" in lines) is is_head
-    assert any("1 sample " in line for line in lines) is not is_head

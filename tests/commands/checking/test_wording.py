@@ -133,83 +133,77 @@ def row(summary: str, name: str = "agreement") -> dict:
     return {"property": name, **fields}
 
 
-def plain(one_sample: str, two_samples: str) -> dict:
-    """Return the JSON of the default check with these verdicts on agreement."""
-    four = {"heading": "Four:", "samples": 2, "network": "rounds", "scope": "Scope: two."}
-    return {
-        "results": [row(one_sample), row("holds for one sample", "unanimity")],
-        "heading": "One:",
-        "scope": "Scope: one.",
-        "limits": {"bounds": "4 views"},
-        "four_properties": {**four, "results": [row(two_samples)]},
-    }
+def plain(agreement: str) -> dict:
+    """Return the JSON of the default check with this verdict on agreement."""
+    results = [row(agreement), row("holds", "unanimity")]
+    return {"results": results, "scope": "Scope: all.", "limits": {"bounds": "4 views"}}
 
 
-def test_a_repair_that_fails_with_two_samples_is_not_called_good() -> None:
-    before, after = (
-        plain("violated in 9 steps", "violated"),
-        plain("holds for one sample", "violated"),
-    )
-    assert Comparison(before, after).as_text(is_verbose=False).splitlines() == [
+def test_a_comparison_has_one_table_below_its_scope() -> None:
+    comparison = Comparison(plain("violated in 9 steps"), plain("holds"), is_default=True)
+    assert comparison.as_text(is_verbose=False).splitlines() == [
         "Scope",
         "  bounds      4 views",
         "",
-        "Four:",
-        "property   unchanged             yours",
-        "agreement  violated              violated",
-        "",
-        "One:",
-        "agreement  violated in 9 steps   holds for one sample",
-        "unanimity  holds for one sample  holds for one sample",
+        "property   unchanged            yours",
+        "agreement  violated in 9 steps  holds",
+        "unanimity  holds                holds",
         "",
         "1 verdict changed",
-        "With 2 samples, your rules violate agreement.",
     ]
 
 
-def test_a_change_with_two_samples_counts_but_a_limit_does_not() -> None:
-    kept, broken, cut = (plain("holds", two) for two in ("holds", "violated", "undetermined"))
-    (change,) = Comparison(kept, broken).changes
-    assert change.options == ("--samples", "2", "--network", "rounds")
-    fields = Comparison(kept, broken).as_json()
-    assert (fields["changed"], fields["four_properties"]["changed"]) == ([], ["agreement"])
-    assert Comparison(broken, cut).changes == Comparison(cut, kept).changes == []
-    text = Comparison(broken, cut).as_text(is_verbose=False)
-    assert "agreement with 2 samples: undetermined (the time was up)" in text
-    assert "your rules violate" not in text
-    assert text.endswith("\n0 verdicts changed, 1 undetermined")
+def test_the_four_are_a_part_of_a_default_comparison() -> None:
+    fields = Comparison(plain("holds"), plain("violated"), is_default=True).as_json()
+    assert fields["changed"] == fields["four_properties"]["changed"] == ["agreement"]
+    assert fields["four_properties"]["yours"] == {"agreement": fields["yours"]["agreement"]}
+    assert "four_properties" not in Comparison(plain("holds"), plain("violated")).as_json()
 
 
 @pytest.mark.parametrize(
-    ("before", "after", "count"),
+    ("before", "after", "count", "status"),
     [
-        ("violated", "undetermined", "0 verdicts changed, 1 undetermined"),
-        ("undetermined", "holds", "0 verdicts changed, 1 undetermined"),
-        ("undetermined", "undetermined", "0 verdicts changed, 1 undetermined"),
-        ("violated", "holds", "1 verdict changed"),
+        ("violated", "undetermined", "0 verdicts changed, 1 undetermined", 3),
+        ("undetermined", "holds", "0 verdicts changed, 1 undetermined", 3),
+        ("undetermined", "undetermined", "0 verdicts changed, 1 undetermined", 3),
+        ("violated", "holds", "1 verdict changed", 1),
+        ("violated", "violated", "0 verdicts changed", 0),
     ],
 )
-def test_a_limit_is_called_undetermined_and_no_change(before, after, count) -> None:
-    comparison = Comparison(*({"results": [row(one)], "scope": ""} for one in (before, after)))
-    assert count in comparison.as_text(is_verbose=False).splitlines()
+def test_a_limit_is_called_undetermined_and_no_change(before, after, count, status) -> None:
+    comparison = Comparison(plain(before), plain(after))
+    text = comparison.as_text(is_verbose=False)
+    assert (text.splitlines()[-1], comparison.status) == (count, status)
+    assert ("agreement: undetermined (the time was up)" in text) == (after == "undetermined")
     fields = comparison.as_json()
-    assert fields["undetermined"] == ["agreement"] * ("undetermined" in count)
-    assert fields["changed"] == ["agreement"] * (before != after), "the exit status follows this"
+    assert fields["undetermined"] == ["agreement"] * (status == 3)
+    assert fields["changed"] == ["agreement"] * (status == 1)
 
 
-def test_verbose_adds_the_repeated_rows_and_every_scope() -> None:
-    same = Comparison(plain("holds", "holds"), plain("holds", "holds"))
-    first, verbose = (same.as_text(is_verbose=flag) for flag in (False, True))
-    assert [text.count("\nagreement  ") for text in (first, verbose)] == [1, 2]
-    assert [text.count("Scope: ") for text in (first, verbose)] == [0, 4]
+def test_a_difference_counts_beside_a_property_without_a_verdict() -> None:
+    after = {"results": [row("violated"), row("undetermined", "unanimity")], "scope": ""}
+    comparison = Comparison(plain("holds"), after)
+    assert (comparison.status, comparison.undetermined) == (1, ["unanimity"])
+
+
+def test_verbose_adds_the_scope_of_each_side() -> None:
+    same = Comparison(plain("holds"), plain("holds"))
+    assert [same.as_text(is_verbose=flag).count("Scope: ") for flag in (False, True)] == [0, 2]
 
 
 def test_the_unchanged_rules_can_be_those_of_an_earlier_release() -> None:
     results = [{"property": "agreement", "verdict": "violated", "steps": 9}]
-    comparison = Comparison({"results": results, "scope": ""}, plain("holds", "violated"))
-    lines = [line.split("  ") for line in comparison.as_text(is_verbose=False).splitlines()]
-    assert (lines[5][1], lines[8][1]) == ("not asked", "violated in 9 steps")
-    assert comparison.as_json()["four_properties"]["changed"] == []
+    before = {"results": results, "unchecked": [{"property": "validity", "summary": "holds"}]}
+    after = plain("violated")
+    after["results"].append(row("holds", "validity"))
+    comparison = Comparison(before, after)
+    lines = [" ".join(line.split()) for line in comparison.as_text(is_verbose=False).splitlines()]
+    assert lines[4:7] == [
+        "validity holds holds",
+        "agreement violated in 9 steps violated",
+        "unanimity not asked holds",
+    ]
+    assert (comparison.changes, comparison.undetermined) == ([], ["unanimity"])
 
 
 def test_a_single_question_has_its_changes_caveats_and_notes() -> None:
@@ -225,35 +219,21 @@ def test_a_single_question_has_its_changes_caveats_and_notes() -> None:
         "",
         "1 verdict changed",
     ]
-    assert len(Comparison(plain("holds", "holds"), after).changes) == 2
-
-
-def test_a_violation_on_both_sides_keeps_its_row_for_one_sample() -> None:
-    same = Comparison(plain("violated", "holds"), plain("violated", "holds"))
-    assert "\nOne:\nagreement  violated" in same.as_text(is_verbose=False)
 
 
 def test_a_comparison_tells_what_could_overturn_a_holds_of_yours() -> None:
-    fails = row("holds") | {"violated_with_two_samples": True, "summary": "holds for one sample"}
+    bounded = row("holds for 2 labels")
     more = {"properties": ["agreement"], "change": "with 3 labels", "command": "poqi check"}
-    report = {"results": [fails], "follow_ups": [more], "scope": ""}
+    report = {"results": [bounded], "follow_ups": [more], "scope": ""}
     assert Comparison(report, report).as_text(is_verbose=False).splitlines() == [
         "for a verdict on agreement with 3 labels:",
         "  poqi check",
         "",
-        "property   unchanged                   yours",
-        "agreement  holds; 2 samples: violated  holds; 2 samples: violated",
+        "property   unchanged           yours",
+        "agreement  holds for 2 labels  holds for 2 labels",
         "",
         "0 verdicts changed",
     ]
-
-
-@pytest.mark.parametrize(("in_rounds", "is_shown"), [("holds", True), ("violated", False)])
-def test_a_comparison_shows_a_second_sample_that_the_four_lack(in_rounds, is_shown) -> None:
-    report = plain("holds", in_rounds)
-    report["results"][0] |= {"violated_with_two_samples": True, "summary": "holds for one sample"}
-    text = Comparison(report, report).as_text(is_verbose=False)
-    assert ("holds; 2 samples: violated" in text) == is_shown
 
 
 @pytest.mark.parametrize(

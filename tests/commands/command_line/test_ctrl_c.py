@@ -21,7 +21,10 @@ SWEEP = (
     "--workers 2"
 )
 """Question with 128 instances that take a second or two each."""
-ONE = "check -n 4 -f 1 --views 3 --property agreement --predictions A?AB --engine"
+ONE = (
+    "check -n 4 -f 1 --network asynchronous --views 3 --property agreement "
+    "--predictions A?AB --engine"
+)
 CHECKS = {
     SWEEP: r"#*\.+ \d+ of 128 cases, [0-9,]+ states, [0-9,]+/s",
     f"{ONE} full": r"[0-9,]+ states, [0-9,]+/s, frontier [0-9,]+, depth \d+, \d+ MiB",
@@ -132,7 +135,9 @@ def test_a_later_press_ends_a_search_that_hangs(last, tmp_path):
 
 
 def test_workers_do_not_outlive_the_command() -> None:
-    with_workers = "check -n 7 -f 2 --labels 3 --engine views --workers 2"
+    with_workers = (
+        "check -n 7 -f 2 --samples 1 --network asynchronous --labels 3 --engine views --workers 2"
+    )
     process = subprocess.Popen(
         [sys.executable, "-m", "poqi", *with_workers.split()], start_new_session=True
     )

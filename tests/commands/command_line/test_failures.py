@@ -15,7 +15,19 @@ from poqi.main import main
 PROGRAM = (sys.executable, "-m", "poqi")
 VIOLATED = (
     *PROGRAM,
-    *("check", "-n", "4", "-f", "1", "--predictions", "?AAB", "--views", "1"),
+    *(
+        "check",
+        "-n",
+        "4",
+        "-f",
+        "1",
+        "--network",
+        "asynchronous",
+        "--predictions",
+        "?AAB",
+        "--views",
+        "1",
+    ),
     *("--reading", "check_final=no", "--property", "decided-validity"),
 )
 
@@ -79,7 +91,10 @@ def test_an_error_that_nobody_expected_is_one_line(
 @pytest.mark.slow  # Starts other programs.
 def test_workers_that_cannot_all_be_started() -> None:
     """If some workers fail to start, the others are stopped, and the command does not hang."""
-    sweep = "check -n 3 -f 1 --network rounds --property integrity --engine reduced --workers 3"
+    sweep = (
+        "check -n 3 -f 1 --samples 1 --network rounds --property integrity "
+        "--engine reduced --workers 3"
+    )
     ended = subprocess.run(
         [*PROGRAM, *sweep.split()],
         capture_output=True,
@@ -96,7 +111,10 @@ def test_workers_that_cannot_all_be_started() -> None:
 def test_a_budget_of_memory_does_not_count_the_program_that_started_it() -> None:
     """On Linux a process inherits its parent's peak memory, which ``--max-memory`` must ignore."""
     much = bytearray(b"1") * (300 << 20)
-    command = "check -n 3 -f 1 --network rounds --property integrity --max-memory 250 --workers 1"
+    command = (
+        "check -n 3 -f 1 --samples 1 --network rounds --property integrity "
+        "--max-memory 250 --workers 1"
+    )
     ended = subprocess.run([*PROGRAM, *command.split()], capture_output=True, text=True)
     assert (ended.returncode, ended.stderr) == (0, "")
     assert much

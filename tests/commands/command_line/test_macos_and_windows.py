@@ -14,9 +14,10 @@ MAIN_JOB = """
 import numpy, poqi
 from poqi.main import main
 
-question = "check -n 5 -f 1 --predictions ?AABB --views 1 --property agreement"
+question = "check -n 5 -f 1 --network asynchronous --predictions ?AABB --views 1"
+question += " --property agreement"
 assert main([*question.split(), "--trace", "out.itf.json"]) == 1
-assert main("check -n 3 -f 1 --network rounds --property integrity --workers 2".split()) == 0
+assert main("check -n 3 -f 1 --samples 1 --property integrity --workers 2".split()) == 0
 assert main(["show", "out.itf.json", "--svg", "out.svg"]) == 0
 assert main("evaluate --samples 10 --profile hardened --save-labels agreed.csv".split()) == 0
 assert main("certify -f 1 --samples 2 --profile hardened --workers 2".split()) == 0

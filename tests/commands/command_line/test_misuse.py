@@ -44,7 +44,7 @@ check -n 4 -f 1 -o run.json               | did you mean --trace?
 evaluate a.npy b.npy                      | did you mean --outputs a.npy b.npy?
 certify -f 1 'my a.npy' .                 | did you mean --outputs 'my a.npy' .?
 evaluate 3 0.5                            | 3 0.5; see poqi evaluate --help
-check -n 30 -f 10                         | more than 100,000 combinations of predictions
+check -n 30 -f 10 --samples 1             | more than 100,000 combinations of predictions
 check -n 4 -f 1 --ballots 2               | --ballots applies only to --profile hardened
 check -n 4 -f 1 --stolen 1                | list the new members with --members
 compare -n 4 -f 1 --save kept             | --save is not supported here; use poqi check --save

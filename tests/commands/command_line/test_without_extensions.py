@@ -17,7 +17,10 @@ from poqi.main import main
 for command, status in [
     ("check -n 4 -f 1 --samples 2 --network rounds --workers 1 --trace run.json", 1),
     ("check -n 3,4 -f 1 --property validity", 0),
-    ("simulate -n 4 -f 1 --property agreement --runs 2 --workers 1", 3),
+    ((
+        "simulate -n 4 -f 1 --samples 1 --network asynchronous --property agreement "
+        "--runs 2 --workers 1"
+        ), 3),
     ("compare --paper", 0),
     ("show run.json", 0),
     ("trace replay run.json", 0),

@@ -20,10 +20,20 @@ from poqi.main import main
 from poqi_common.core_edits import have_same_rules
 
 CORE = Path(__file__).parents[3] / "poqi_core"
-QUESTION = ("-n", "2", "-f", "0", "--predictions", "AB", "--views", "1", "--property", "agreement")
+QUESTION = (
+    *("-n", "2", "-f", "0", "--network", "asynchronous", "--predictions", "AB", "--views", "1"),
+    *("--property", "agreement"),
+)
 
 
 def compare(
+    folder: Path, *options: str, path: Sequence[Path] = ()
+) -> subprocess.CompletedProcess[str]:
+    """Compare the answers to ``QUESTION``."""
+    return compare_in(folder, *QUESTION, *options, path=path)
+
+
+def compare_in(
     folder: Path, *options: str, path: Sequence[Path] = ()
 ) -> subprocess.CompletedProcess[str]:
     """Run ``poqi compare`` in ``folder``.
@@ -33,7 +43,7 @@ def compare(
     """
     first = map(str, path or [folder])
     return subprocess.run(
-        [sys.executable, "-m", "poqi", "compare", *QUESTION, *options],
+        [sys.executable, "-m", "poqi", "compare", *options],
         env={
             **os.environ,
             "PYTHONPATH": os.pathsep.join([*first, *filter(None, sys.path)]),
@@ -157,7 +167,8 @@ def test_each_sentence_is_about_the_run_that_its_command_shows(tmp_path: Path) -
         ).stdout
 
     properties = "--property", "agreement", "--property", "integrity"
-    question = "-n", "2", "-f", "0", "--samples", "2", "--reading", "quorum=majority"
+    question = "-n", "2", "-f", "0", "--samples", "2", "--network", "asynchronous"
+    question += "--reading", "quorum=majority"
     sentence, command, *_ = poqi("compare", *question, *properties).splitlines()
     shown = " ".join(poqi(*command.split()[1:]).split())
     title, _, what = sentence.partition(": ")
@@ -182,8 +193,10 @@ def test_a_plain_comparison_asks_the_four_properties_with_two_samples(tmp_path: 
     found = poqi(words.split())
     assert found.returncode == 1
     lines = [" ".join(line.split()) for line in found.stdout.splitlines()]
-    assert lines[lines.index("property unchanged yours") + 2] == "agreement violated holds"
-    assert "view-consistency violated in 3 steps holds for one sample" in lines
+    assert (
+        lines[lines.index("property unchanged yours") + 2] == "agreement violated in 3 steps holds"
+    )
+    assert "view-consistency violated in 3 steps holds" in lines
     command = f"poqi {words} --samples 2 --network rounds --property agreement --first"
     assert command in lines
     prose = [line for line in found.stdout.splitlines() if not line.startswith("  poqi ")]
@@ -291,14 +304,13 @@ def test_the_help_offers_no_option_that_is_refused(option: str, tmp_path: Path, 
 def test_the_table_fits_the_terminal_and_loses_no_word(words, monkeypatch) -> None:
     def report(summary: str) -> dict:
         result = {"property": "reward-consistency", "verdict": "holds", "summary": summary}
-        part = {"results": [result], "scope": "", "heading": "A long heading. " * 9, "samples": 2}
-        return {**part, "four_properties": part}
+        return {"results": [result], "scope": ""}
 
     monkeypatch.setenv("COLUMNS", "80")
     comparison = Comparison(report("before " * words[0]), report("after " * words[1]))
     text = comparison.as_text(is_verbose=False)
     assert max(map(len, text.splitlines())) <= 80
-    assert (text.count("before"), text.count("after")) == (2 * words[0], 2 * words[1])
+    assert (text.count("before"), text.count("after")) == words
 
 
 @pytest.mark.slow  # Starts other programs.

@@ -21,6 +21,8 @@ QUESTION = [
     "1",
     "--profile",
     "hardened",
+    "--samples",
+    "1",
     "--property",
     "agreement",
     "--workers",
@@ -45,7 +47,7 @@ def test_the_remedies_for_rewards_and_scores(hint, remedy):
 @pytest.mark.slow
 @pytest.mark.parametrize(
     ("verdicts", "later_checks"),
-    [(("undetermined", "holds"), 0), (("violated", "holds"), 1), (("undetermined", "violated"), 1)],
+    [(("undetermined", "holds"), 0), (("violated", "holds"), 1), (("undetermined", "violated"), 0)],
 )
 def test_compare_checks_your_rules_first_and_again_only_to_show_a_run(
     verdicts, later_checks, monkeypatch
@@ -59,7 +61,8 @@ def test_compare_checks_your_rules_first_and_again_only_to_show_a_run(
         return CompletedProcess((), 0, json.dumps({"results": [result], "scope": ""}).encode())
 
     monkeypatch.setattr(baseline.ComparedRules, "_run_check", run_check)
-    assert main(["compare", *QUESTION, "--reading", "outcome=vote"]) == 1
+    status = main(["compare", *QUESTION, "--reading", "outcome=vote"])
+    assert status == (3 if "undetermined" in verdicts else 1)
     assert checks[:2] == [(True, True), (False, False)]
     assert [stops for _, stops in checks[2:]] == [False] * later_checks
 
@@ -78,7 +81,7 @@ def test_only_the_check_of_a_comparison_stops_without_a_proof(options, monkeypat
 
 
 @pytest.mark.parametrize("options", [[], [STOP]])
-def test_both_questions_of_a_comparison_stop_without_a_proof(options, monkeypatch, capsys):
+def test_the_default_check_of_a_comparison_stops_without_a_proof(options, monkeypatch, capsys):
     asked = set()
 
     def answer(question, limits, _):
@@ -86,10 +89,9 @@ def test_both_questions_of_a_comparison_stop_without_a_proof(options, monkeypatc
         step = ForbiddenStep(question.config, initial(question.config, 0), (), "errs", False)
         return replace(unanswered(question, None), forbidden_step=step, random_runs=7)
 
-    monkeypatch.setattr("poqi_checker.poqi_protocol.planner.postponed.ask_in_order", lambda _: None)
-    monkeypatch.setattr("poqi.checking.default_check.answer", answer)
+    monkeypatch.setattr("poqi.checking.search.answer", answer)
     assert main(["check", "-n", "4", "-f", "1", "--profile", "hardened", "--json", *options]) == 3
     four = json.loads(capsys.readouterr().out)["four_properties"]["results"]
-    assert asked == {(1, bool(options)), (2, bool(options))}
+    assert asked == {(2, bool(options))}
     assert "the proof does not cover these rules" in four[1]["description"]
     assert "no violation in 7 random runs" in four[1]["description"]

@@ -39,7 +39,8 @@ def test_the_first_case_that_has_lost_termination_is_named() -> None:
     asked = QuestionRequest(4, 1, profile="literal", predictions="?AAA,?AAA", views=1)
     before = rules(BAAA="violated", BBAA="undetermined", **{"BAAA,AAAA": "violated"})
     found = find_new_deadlock(asked, before, rules("violated", AAAA="holds"), math.inf)
-    options = "--profile literal --network rounds --predictions ABAA --property termination"
+    options = "--profile literal --samples 1 --network rounds --predictions ABAA"
+    options += " --property termination"
     assert found == DeadlockSearch(16, 5, 1, "ABAA", f"poqi check -n 4 -f 1 {options}")
     assert found.as_lines()[-1] == f"  {found.command}"
 
@@ -107,7 +108,10 @@ def test_a_primary_that_hears_no_vote_is_no_repair(capsys) -> None:
 
 @pytest.mark.slow
 def test_a_larger_quorum_is_said_to_stop_the_nodes(capsys) -> None:
-    question = "-n 5 -f 1 --faulty-nodes 0 --views 1 --property agreement --first --workers 1"
+    question = (
+        "-n 5 -f 1 --samples 1 --network asynchronous --faulty-nodes 0 --views 1 "
+        "--property agreement --first --workers 1"
+    )
     assert main(["compare", *question.split(), "--reading=quorum=intersecting"]) == 1
     text = " ".join(capsys.readouterr().out.split())
     assert "with predictions BBAAA, termination held before and is violated now" in text
