@@ -41,7 +41,7 @@ _POQI_PROTOCOL = {
     "monolithic.abstract_numbers": "abstraction.opaque_numbers",
     "monolithic.abstract_premises": "abstraction.premises",
     "monolithic.abstract_sample": "abstraction.any_sample",
-    "monolithic.abstract_scan": "abstraction.scan",
+    "monolithic.abstract_scan": "stand_ins.scan",
     "monolithic.abstract_search": "abstraction.search",
     "monolithic.abstract_steps": "abstraction.steps",
     "monolithic.ordered_search": "ordered_search",

@@ -160,6 +160,8 @@ class Instance:
             pieces.
         read_fields: the fields of messages that the rules have read, such as ``Commit.label``, and
             that liars therefore vary.
+        may_go_back: True once a node has gone back to an earlier view or sample, so that a search
+            forgets no message.
         decided: the :attr:`safeguards` of the running check; None outside of one.
     """
 
@@ -175,6 +177,7 @@ class Instance:
     partition: Partition | None = None
     chosen_evidence: tuple[Evidence, ...] | None = None
     read_fields: frozenset[str] = field(default=frozenset(), repr=False)
+    may_go_back: bool = field(default=False, repr=False)
     decided: Safeguards | None = field(default=None, repr=False, compare=False)
 
     @property
@@ -234,7 +237,7 @@ class Instance:
         """
         config = self.config
         is_default = not config.uses_evidence and self.views == config.conflict_after
-        return is_default and self.safeguards.watches_steps
+        return is_default and self.safeguards.are_rules_edited
 
     @cached_property
     def predicted_by_honest(self) -> tuple[dict[int, Label], ...]:

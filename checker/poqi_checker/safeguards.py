@@ -20,25 +20,16 @@ class Safeguards(NamedTuple):
     """The safeguards of one check; the shipped rules need none.
 
     Attributes:
-        are_rules_edited: for the notes; what the checker does follows from the other fields.
-        proves_again: what CI has proved of the shipped rules does not count.
-        attacks_first: no random run is spared, and some come before and between the searches.
-        tries_everything: the plain search skips nothing, and the others check more of what they do.
-            For the published protocol, the reduced search skips nothing either, and neither of
-            the two renames labels.
-        watches_steps: the searches watch which fields are read, and where nodes go on forever.
-        tests_holds: a ``holds`` gets a cross-check, further tests, and a list of unreached lines.
+        are_rules_edited: what CI has proved and tested of the shipped rules does not count.  So the
+            proofs run again, no random run is spared, the searches watch what the rules read, and
+            a ``holds`` gets further tests.  For the published protocol, no search takes a shortcut
+            unless the user asks for it.
         has_other_timers: ``timers()`` is edited, so what knows only the shipped ones steps aside.
         has_other_validation: whether a message is well-formed may depend on the node's state.
         reads_rewards: the proof has found that steps read the rewards, so no outcome may lose one.
     """
 
     are_rules_edited: bool = False
-    proves_again: bool = False
-    attacks_first: bool = False
-    tries_everything: bool = False
-    watches_steps: bool = False
-    tests_holds: bool = False
     has_other_timers: bool = False
     has_other_validation: bool = False
     reads_rewards: bool = False
@@ -50,11 +41,6 @@ class Safeguards(NamedTuple):
             return cls()
         return cls(
             are_rules_edited=True,
-            proves_again=True,
-            attacks_first=True,
-            tries_everything=True,
-            watches_steps=True,
-            tests_holds=True,
             has_other_timers=any(map(_is_of_timers, edits)) or _begins_with_added_timer(config),
             has_other_validation=any(edit.startswith(_VALIDATION_WITH_STATE) for edit in edits),
         )

@@ -4,15 +4,13 @@ An edit can react to any value, so no finite list stands for arbitrary messages.
 therefore says what the searches have given a node, and what they have not.
 """
 
-from contextlib import suppress
-
 from poqi_checker.instance import MOST_LABELS, pattern_text
-from poqi_checker.poqi_protocol.assumptions.authors import ignores_impostors
 from poqi_checker.poqi_protocol.assumptions.non_labels import list_sent_non_labels
-from poqi_checker.poqi_protocol.assumptions.other_views import heeds_other_views
 from poqi_checker.question import Question
+from poqi_common.old_engines import VIEWS
 from poqi_common.words import joined
 
+_BEYOND = " (and proposals for each liar's next view)"
 _LEFT_OUT = "there are no scores, and nodes buffer no early messages"
 
 
@@ -20,12 +18,15 @@ def describe_list(question: Question, *, is_any_size: bool = False) -> str:
     """Say what the liars send, and what no search has."""
     if not (question.fault.forges if is_any_size else question.has_liars):
         return _LEFT_OUT
-    views = "the views within these bounds" if is_any_size else _describe_views(question)
+    views = _describe_views(question, is_any_size=is_any_size)
     parts = [*_list_labels(question), views, _describe_samples(question)]
-    names = "their own"
-    with suppress(Exception):  # Rules that raise in this test have had no search either.
-        names = names if ignores_impostors(question.config) else "any node's"
-    return f"liars send {joined(parts)}, in {names} name; {_LEFT_OUT}"
+    names = "in any node's name, in or out of turn"
+    if question.engine == VIEWS:
+        names = "in their own name and turn"
+    return (
+        f"liars send each type of message, {names}, with {joined(parts)}; other fields vary if the "
+        f"rules read them; {_LEFT_OUT}"
+    )
 
 
 def _list_labels(question: Question) -> list[str]:
@@ -41,14 +42,13 @@ def _list_labels(question: Question) -> list[str]:
     return [labels, *("None" if value is None else "abstentions" for value in others)]
 
 
-def _describe_views(question: Question) -> str:
+def _describe_views(question: Question, *, is_any_size: bool) -> str:
     if question.is_for_any_sample:
         return "any view"
     first = question.start_view
     views = _describe_range("view", first, first + question.samples * question.views_a_sample - 1)
-    if heeds_other_views(question.config):
-        return f"{views} (proposals also for the next {question.nodes})"
-    return views
+    views = "the views within these bounds" if is_any_size else views
+    return views if question.engine == VIEWS else views + _BEYOND
 
 
 def _describe_samples(question: Question) -> str:

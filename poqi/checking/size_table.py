@@ -47,6 +47,8 @@ def print_sizes(
         lines.append(" ".join(QuestionReport.add_offers(premises)))
     lines += _point_to_first_violation(results)
     lines += [] if is_verbose else _point_to_second_opinion(results)
+    if any(report.premises_only_tested for report in reports):
+        lines.append(f"These rules are edited, and hold by a shortcut ({ONLY_TESTED}).")
     print(fitted("\n".join(["", *lines])))
     return judge_sizes(results)
 
@@ -152,7 +154,7 @@ def _list_remarks(result: SizeResult) -> Iterator[str]:
 def _point_to_second_opinion(results: Sequence[SizeResult]) -> list[str]:
     """Return the second opinion for the first size that has one, since that is the quickest."""
     for _, report, _ in results:
-        if report is not None and (lines := spell_checks_without_premises([report.scope])):
+        if report is not None and (lines := spell_checks_without_premises(report.scope)):
             return lines
     return []
 

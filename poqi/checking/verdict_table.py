@@ -4,6 +4,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
+from poqi_checker.poqi_protocol.results.verdicts import ONLY_TESTED
 from poqi_common.terminal import columns, fits_screen, wrapped
 from poqi_common.words import joined
 
@@ -45,7 +46,7 @@ class VerdictTable(NamedTuple):
         premises: the sentences on what the verdicts assume, or have only tested.
         pointer: a sentence that leads to a counterexample.
         order: the lines on the network ``ordered``; empty for any other.
-        ending: the lines after the sum: how to check without the premises that are only tested.
+        is_marked: True if a ``holds`` has premises that are only tested.
     """
 
     protocol: str
@@ -56,7 +57,7 @@ class VerdictTable(NamedTuple):
     premises: Sequence[str] = ()
     pointer: str = ""
     order: Sequence[str] = ()
-    ending: Sequence[str] = ()
+    is_marked: bool = False
 
 
 def format_table(table: VerdictTable) -> str:
@@ -79,7 +80,7 @@ def format_table(table: VerdictTable) -> str:
     lines.append("")
     lines += [f"{joined(some)}: {reason}" for reason, some in explained.items()]
     notes = [*filter(None, table.notes)]
-    end = [*filter(None, [" ".join(table.premises)]), *_sum_up(table), *table.ending]
+    end = [*filter(None, [" ".join(table.premises)]), *_sum_up(table)]
     if notes and not fits_screen(_wrap([*lines[1:], *notes, *end])):
         return _wrap([*notes, "", *head, *lines, *end])
     return _wrap([*head, *lines, *notes, *end])
@@ -110,5 +111,7 @@ def _sum_up(table: VerdictTable) -> Iterator[str]:
     counts = Counter(row.verdict for row in table.rows)
     words = {"holds": "hold"} if counts["holds"] > 1 else {}
     total = ", ".join(f"{counts[one]} {words.get(one, one)}" for one in _VERDICTS if counts[one])
+    if table.is_marked:
+        total += f" ({ONLY_TESTED})"
     whole = f"{total}. {table.pointer}".rstrip()
     yield from [whole] if len(whole) <= WIDTH else filter(None, [table.pointer, f"{total}."])

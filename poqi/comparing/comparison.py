@@ -6,13 +6,12 @@ The unchanged rules may be those of an earlier release, whose answer lacks the n
 import textwrap
 from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass
-from itertools import filterfalse, zip_longest
+from itertools import zip_longest
 from typing import NamedTuple, NotRequired, TypeAlias, TypedDict
 
 from poqi.checking.follow_ups import (
     JsonFollowUp,
     find_place_in_paper,
-    is_without_premises,
     spell_follow_ups,
 )
 from poqi.checking.scope_table import scope_table
@@ -150,7 +149,7 @@ class Comparison:
         lines = [*_caveats(self.after), *(f"note: {note}" for note in shown)]
         if any(map(_is_checked_holds, self.after["results"])):
             lines += self.advice
-        lines += spell_follow_ups(filterfalse(is_without_premises, self._follow_ups))
+        lines += spell_follow_ups(self.after.get("follow_ups", ()))
         scopes = []
         if is_verbose:
             scopes += [f"unchanged: {self.before['scope']}", f"yours: {self.after['scope']}"]
@@ -159,18 +158,14 @@ class Comparison:
         return fitted(join_paragraphs([*scopes, "\n".join(lines)]))
 
     def _format_answer(self) -> str:
-        """Return the table of verdicts, its sum, and how to check without tested premises."""
+        """Return the table of verdicts, and its sum."""
         lines = [self._count_changes()]
         if self.fault_free is not None:
             lines += self.fault_free.as_lines()
         lines += [f"note: {note}" for note in self.notes]
-        answer = end_with(self._table(), fitted("\n".join(lines)))
-        commands = spell_follow_ups(filter(is_without_premises, self._follow_ups))
-        return end_with(answer, fitted("\n".join(commands)))
-
-    @property
-    def _follow_ups(self) -> Sequence[JsonFollowUp]:
-        return self.after.get("follow_ups", ())
+        if any(result.get("premises_only_tested") for result in self.after["results"]):
+            lines.append(f"Your rules hold by a shortcut ({ONLY_TESTED}).")
+        return end_with(self._table(), fitted("\n".join(lines)))
 
     def _table(self) -> str:
         """Return the verdicts in two columns, with the lines that neither side has checked."""

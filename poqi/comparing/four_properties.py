@@ -6,11 +6,9 @@ from dataclasses import dataclass, replace
 from typing import TypeAlias
 
 import poqi_traces
-from poqi.checking.cross_check_notes import describe_cross_checks
 from poqi.checking.follow_ups import (
     find_follow_ups,
     group_follow_ups,
-    spell_checks_without_premises,
     spell_follow_ups,
 )
 from poqi.checking.report import TableReport
@@ -129,11 +127,10 @@ class PaperComparison:
         if self.if_named:
             lines.append(self._describe_named_samples())
         for heading, scope in self._columns.items():
-            notes = [*failure_notes(scope.question, scope.answer), *describe_cross_checks(scope)]
-            notes += describe_unreached(scope)
+            notes = [*failure_notes(scope.question, scope.answer), *describe_unreached(scope)]
             shown = notes if is_verbose else select_main_notes(notes, list_obstacles(scope.answer))
             lines += [f"note ({heading}): {note}" for note in shown]
-        ending = [*self._suggest_next(), *spell_checks_without_premises([self.published])]
+        ending = self._suggest_next()
         if is_verbose:
             lines += ["", self._tabulate_scope()]
         else:
@@ -154,8 +151,7 @@ class PaperComparison:
         pairs = zip(_list_verdicts(self.published), _list_verdicts(self.repaired), strict=True)
         for published, repaired in pairs:
             name = published.name
-            summary = published.result.with_mark(published.summary)
-            rows.append([_spell_out(name), summary, repaired.summary, _MEANINGS[name]])
+            rows.append([_spell_out(name), published.summary, repaired.summary, _MEANINGS[name]])
         lines = table(rows).splitlines()
         if max(map(len, lines)) > WIDTH:  # Longer verdicts leave no room for the meanings.
             lines = table([row[:-1] for row in rows]).splitlines()

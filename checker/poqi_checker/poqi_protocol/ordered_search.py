@@ -8,11 +8,11 @@ The search leaves out two kinds of lies:
 
 - A lie that has no effect on any node at once.  Such a lie could only wait at the nodes.
 - A prepare or commit that a node only counts, until an honest node is in the same tally.  Liars
-  alone are no quorum, so the lie can as well come then.  This is the one *reduction*.  With edited
-  rules, it steps aside wherever such lies would change a next step
-  (:mod:`.all_nodes.postponed_votes`).
+  alone are no quorum, so the lie can as well come then.  This is the one *reduction*.
 
-It also skips the messages that the rules say they ignore (:mod:`.all_nodes.premises`).
+It also skips the messages that the rules say they ignore (:mod:`.all_nodes.premises`).  For edited
+rules all this is only tested, so it can only speed up the search for a violation.  Without liars
+they skip nothing, and can hold.
 """
 
 from collections import OrderedDict, defaultdict
@@ -27,10 +27,8 @@ from poqi_checker.poqi_protocol.adversary.ordered_rounds import Move, OrderedRou
 from poqi_checker.poqi_protocol.adversary.ordered_runs import fits_a_trace
 from poqi_checker.poqi_protocol.all_nodes.dropped_copies import with_every_copy
 from poqi_checker.poqi_protocol.all_nodes.equal_messages import find_counted_copy
-from poqi_checker.poqi_protocol.all_nodes.node_events import WORK_OF_AN_EVENT, SharedRules
 from poqi_checker.poqi_protocol.all_nodes.observers import RecordObserver
 from poqi_checker.poqi_protocol.all_nodes.postponed_votes import (
-    PostponedVotes,
     find_voters,
     is_only_counted,
 )
@@ -39,6 +37,7 @@ from poqi_checker.poqi_protocol.all_nodes.premises import (
     ignored_events_have_no_effect,
 )
 from poqi_checker.poqi_protocol.all_nodes.records import Facts
+from poqi_checker.poqi_protocol.all_nodes.shared_rules import WORK_OF_AN_EVENT, SharedRules
 from poqi_checker.poqi_protocol.all_nodes.system import PoqiSystem
 from poqi_checker.poqi_protocol.assumptions.other_views import heeds_other_views
 from poqi_checker.poqi_protocol.results.counterexamples import violates
@@ -62,14 +61,6 @@ class _State(NamedTuple):
     records: tuple[int, ...]
 
 
-class _Lies(NamedTuple):
-    """The lies for one state of a node; those of ``now`` are broadcast for its sake."""
-
-    now: list[int]
-    postponed: list[int]
-    ignored: list[int]
-
-
 class OrderedSearch:
     """The search of some cases, which have the same faulty nodes and the same labels for liars.
 
@@ -87,12 +78,13 @@ class OrderedSearch:
         self.transitions = 0
         self._cases, self._properties = cases, properties
         first, config = cases[0], cases[0].config
-        has_few_liars = first.fault.forges and 0 < len(first.byzantine) < config.quorum
+        has_liars = first.fault.forges and bool(first.byzantine)
+        has_few_liars = has_liars and len(first.byzantine) < config.quorum
         # The tests of the premises have few of the values of a field that liars vary, and
         # only the shipped timers.
         is_usual = not (first.read_fields or first.safeguards.has_other_timers)
+        is_usual &= has_liars or not first.safeguards.are_rules_edited
         self._reduces = reduces and has_few_liars and is_usual and can_postpone_votes(config)
-        self._checks_postponed = first.safeguards.tries_everything
         self._skips_ignored = is_usual and ignored_events_have_no_effect(config)
         self._rules = SharedRules(first.run("rounds", ()))
         self._rounds = OrderedRounds(self._rules, first.honest)
@@ -117,8 +109,6 @@ class OrderedSearch:
         self._split = cache(self._split_cases)
         self._observe = cache(self._extend_record)
         self._ignores = cache(self._ignores_for_good)
-        self._postponed = cache(self._test_postponed)
-        self._can_follow = cache(self._lets_postponed_follow)
 
     def explore(self, budget: Budget) -> None:
         """Search until all states are visited, or all properties are violated.
@@ -174,9 +164,7 @@ class OrderedSearch:
 
     # The moves
 
-    def _list_moves(
-        self, state: _State, cases: int, *, postpones: bool = True
-    ) -> list[tuple[Move, int]]:
+    def _list_moves(self, state: _State, cases: int) -> list[tuple[Move, int]]:
         """Return each move, with those of the ``cases`` in which it is possible."""
         rounds, world = self._rounds, state.world
         moves = [(rounds.deliver(world, index), cases) for index in rounds.list_deliverable(world)]
@@ -187,13 +175,8 @@ class OrderedSearch:
                     moves += [(one, cases & alike) for one in rounds.list_beginnings(world, rules)]
         if state == self._start:
             return moves
-        of_nodes = [self._lies(node.state) for node in world.nodes]
-        now = {lie for lies in of_nodes for lie in lies.now}
-        moves += [(rounds.broadcast(world, lie), cases) for lie in sorted(now)]
-        if not postpones or (self._checks_postponed and not self._can_postpone(world, moves)):
-            later = {lie for lies in of_nodes for lie in lies.postponed} - now
-            moves += [(rounds.broadcast(world, lie), cases) for lie in sorted(later)]
-        return moves
+        lies = {lie for node in world.nodes for lie in self._lies(node.state)}
+        return moves + [(rounds.broadcast(world, lie), cases) for lie in sorted(lies)]
 
     def _split_cases(self, awaited: tuple[int | None, ...]) -> list[tuple[SharedRules, int]]:
         """Group the cases by the labels of the ``awaited`` samples; each group has its rules."""
@@ -211,22 +194,19 @@ class OrderedSearch:
         }
         return [(self._rules.with_predictions_of(run), mask) for mask, run in runs.items()]
 
-    def _list_lies(self, state: int) -> _Lies:
-        """Sort the lies by what they do to a node in ``state``."""
+    def _list_lies(self, state: int) -> list[int]:
+        """Return the lies that are broadcast for the sake of a node in ``state``."""
         rules, before = self._rules, self._rules.states.values[state]
         tried = self._list_lies_to_try(state) if rules.is_within_limits(state) else []
         count_work(WORK_OF_AN_EVENT * len(tried))
-        lies, left = _Lies([], [], []), []
+        lies, left = [], []
         for lie in tried:
             event = rules.events.values[lie]
             after, outputs = rules.step(before, event)
             reason = outputs[0].reason if isinstance(outputs[0], IgnoredEvent) else None
-            if reason is not None:
-                lies.ignored.append(lie)
-            elif not results_in(outputs) and self._can_come_later(before, after, event):
-                lies.postponed.append(lie)
-            else:
-                lies.now.append(lie)
+            if reason is None:
+                if results_in(outputs) or not self._can_come_later(before, after, event):
+                    lies.append(lie)
             if reason is None or not reason.lasts:
                 left.append(lie)
         self._lies_left[state, self._stage(before)] = left
@@ -255,24 +235,6 @@ class OrderedSearch:
             return False
         voters = find_voters(before, lie)
         return not any(voters >> node & 1 for node in self._cases[0].honest)
-
-    def _can_postpone(self, world: World, moves: Sequence[tuple[Move, int]]) -> bool:
-        """Return whether the postponed lies change nothing in ``world``, nor in its ``moves``."""
-        steps = (step for move, _ in moves for step in move.steps)
-        return all(self._postponed(node.state) for node in world.nodes) and all(
-            self._can_follow(step.state, step.event) for step in steps
-        )
-
-    def _test_postponed(self, state: int) -> PostponedVotes | None:
-        """Return the lies that are postponed in ``state``; None if they have an effect together."""
-        lies, events = self._lies(state), self._rules.events.values
-        node, config = self._rules.states.values[state], self._cases[0].config
-        votes = PostponedVotes(config, node, [events[lie] for lie in lies.postponed])
-        return votes if votes.stay_quiet(events[lie] for lie in lies.ignored) else None
-
-    def _lets_postponed_follow(self, state: int, event: int) -> bool:
-        votes = self._postponed(state)
-        return votes is not None and votes.can_follow(self._rules.events.values[event])
 
     def _state_after(self, state: _State, move: Move) -> _State:
         world, records = move.world, list(state.records)
@@ -363,7 +325,7 @@ class OrderedSearch:
         case, moves = 1 << index, []
         while state != self._start:
             before = next(origin for cases, origin in self._origins[state] if cases & case)
-            possible = (move for move, _ in self._list_moves(before, case, postpones=False))
+            possible = (move for move, _ in self._list_moves(before, case))
             moves.append(next(one for one in possible if self._state_after(before, one) == state))
             state = before
         number, deliveries = -1, []

@@ -80,7 +80,7 @@ def test_the_decision_is_no_part_of_a_question() -> None:
     decided = replace(question, decided=Safeguards(tests_holds=True))
     assert (decided, repr(decided)) == (question, repr(question))
     assert identify_check(decided) == identify_check(question)
-    assert all(case.safeguards.tests_holds for case in decided.instances())
+    assert all(case.safeguards.are_rules_edited for case in decided.instances())
 
 
 def test_no_method_asks_for_itself() -> None:

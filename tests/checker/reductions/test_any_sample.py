@@ -16,10 +16,10 @@ from poqi_checker.budget import Budget
 from poqi_checker.poqi_protocol.abstraction import any_sample as abstract_sample
 from poqi_checker.poqi_protocol.abstraction.engine import AbstractEngine
 from poqi_checker.poqi_protocol.abstraction.opaque_numbers import Position, list_branches
-from poqi_checker.poqi_protocol.abstraction.scan import UnsupportedError
 from poqi_checker.poqi_protocol.assumptions import node_steps
 from poqi_checker.poqi_protocol.results import cache
 from poqi_checker.poqi_protocol.results.verdicts import Status
+from poqi_checker.poqi_protocol.stand_ins.scan import UnsupportedError
 from poqi_common.core_edits import edited_rules
 from poqi_core import history, properties
 from poqi_core.messages.events import Crash

@@ -7,8 +7,8 @@ import pytest
 from poqi_checker.budget import Budget, Limits
 from poqi_checker.poqi_protocol.all_nodes import shared_rounds
 from poqi_checker.poqi_protocol.all_nodes.engine import explore
-from poqi_checker.poqi_protocol.all_nodes.node_events import SharedRules
 from poqi_checker.poqi_protocol.all_nodes.shared_rounds import SharedRounds
+from poqi_checker.poqi_protocol.all_nodes.shared_rules import SharedRules
 from poqi_checker.poqi_protocol.planner.engines import searched_together
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
 from poqi_checker.poqi_protocol.results.counterexamples import confirm

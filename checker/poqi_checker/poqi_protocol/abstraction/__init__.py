@@ -3,7 +3,7 @@
 Read :mod:`..plain_search_in_rounds` first, and then:
 
 1. :mod:`.steps`: the steps of a node whose fields range over pools, and why they lose no run.
-2. :mod:`.scan`: what keeps a rule from telling such a state from a real one.
+2. :mod:`..stand_ins`: what keeps a rule from telling such a state from a real one.
 3. :mod:`.search`: the plain search on these steps.
 4. :mod:`.engine`: the verdicts; a violation counts only if it replays.
 

@@ -2,8 +2,8 @@
 
 from collections.abc import Iterable
 
-from poqi_checker.poqi_protocol.abstraction.scan import UnsupportedError
 from poqi_checker.poqi_protocol.results.verdicts import Status
+from poqi_checker.poqi_protocol.stand_ins.scan import UnsupportedError
 from poqi_common.arguments import spell_argument
 from poqi_common.edited_lines import name_file
 

@@ -48,15 +48,10 @@ from poqi_checker.poqi_protocol.abstraction.opaque_numbers import (
     offset_of,
     refuse,
 )
-from poqi_checker.poqi_protocol.abstraction.scan import UnsupportedError
 from poqi_checker.poqi_protocol.abstraction.search import AbstractRounds, AbstractSearch
 from poqi_checker.poqi_protocol.abstraction.steps import (
     AbstractSteps,
-    Flat,
     Pool,
-    Reader,
-    Writes,
-    Written,
     running_rules,
 )
 from poqi_checker.poqi_protocol.assumptions.added_messages import contents, message_of
@@ -64,6 +59,9 @@ from poqi_checker.poqi_protocol.assumptions.authors import impostures
 from poqi_checker.poqi_protocol.assumptions.open_fields import list_variants
 from poqi_checker.poqi_protocol.plain_search_in_rounds.search import GlobalState, Mail, StateSet
 from poqi_checker.poqi_protocol.results.verdicts import Status
+from poqi_checker.poqi_protocol.stand_ins.scan import UnsupportedError
+from poqi_checker.poqi_protocol.stand_ins.state import Flat, Reader, Writes
+from poqi_checker.poqi_protocol.stand_ins.step_memory import Written
 from poqi_common.core_edits import edited_rules
 from poqi_core.config import Config
 from poqi_core.messages.events import CollectionClosed, Event, Received, Sample, TimeOut, Timers
@@ -218,6 +216,8 @@ class AnySampleSteps(AbstractSteps):
     def __init__(self, config: Config, fields: Collection[str]) -> None:
         super().__init__(config, {*fields, "rewards"} - {"sample"})
         self.guesses: dict[tuple[str, int], None] = {}
+        self._checked: set[Hashable] = set()
+        """What :meth:`check_ignored` has passed for an earlier search."""
         self.core = OpaqueCore()
         self._rule(step)  # Under the watch, to copy the rules would take long.
         self._configs = OpaqueConfigs(config, self.core, partial(running_rules, self.watch))
@@ -347,16 +347,25 @@ class AnySampleSteps(AbstractSteps):
             ignored = {one: None for e in (*known, *forged) for one in _move(config, e, view)}
             ignored = {(event, reach): None for event, reach in ignored if any(reach)}
             ignored |= {(one, _EXACT): None for one in forged if _view_of(one) == view}
-            for node, (event, reach) in product(run.running, ignored):
+            for node, (event, reach) in product(run.running, self._select_new(view, ignored)):
                 self._check_always_ignored({_NODE: node, _VIEW: view, _SAMPLE: 0}, event, reach)
         # No sample is due after the last one.
         known = [event for event in (*known, *forged) if not isinstance(event, Sample)]
         ignored = {one: None for event in known for one in _move(config, event, run.start_view)}
-        for state, (event, reach) in product(map(run.initial_state, run.running), ignored):
+        for state, (event, reach) in product(
+            map(run.initial_state, run.running), self._select_new(None, ignored)
+        ):
             get_first = (state + state.log).__getitem__
             if _is_heeded(self.run_opaquely(get_first, event, reach, is_over=True)):
                 place = f"a {type(_unwrap(event)).__name__} after the last sample"
                 _fail(Status.HEEDS_OTHERS, "sample", place, _AFTER_THE_LAST)
+
+    def _select_new(
+        self, view: int | None, events: Iterable[tuple[Event, _Reach]]
+    ) -> list[tuple[Event, _Reach]]:
+        new = [event for event in events if (view, event) not in self._checked]
+        self._checked.update((view, event) for event in new)
+        return new
 
     def _check_always_ignored(self, known: Writes, event: Event, reach: _Reach) -> None:
         """Check that a node ignores ``event``, and reads only the ``known`` fields for that."""

@@ -4,18 +4,16 @@ A property holds if no abstract run violates it.  A violation counts only if its
 the real ``step``, and violate the property there.  Otherwise the property stays undetermined.
 """
 
-import gc
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
-from contextlib import suppress
+from contextlib import closing, suppress
 from dataclasses import replace
+from typing import cast
 
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by
-from poqi_checker.instance import Instance, is_renaming
+from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.abstraction.advice import with_advice
 from poqi_checker.poqi_protocol.abstraction.any_sample import AnySampleSearch, AnySampleSteps
-from poqi_checker.poqi_protocol.abstraction.scan import UnsupportedError
 from poqi_checker.poqi_protocol.abstraction.search import (
-    AbstractEvents,
     AbstractRounds,
     AbstractRules,
     AbstractSearch,
@@ -24,10 +22,8 @@ from poqi_checker.poqi_protocol.abstraction.search import (
 )
 from poqi_checker.poqi_protocol.abstraction.steps import AbstractSteps
 from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
+from poqi_checker.poqi_protocol.all_nodes.node_events import NodeEvents
 from poqi_checker.poqi_protocol.all_nodes.observers import RecordObserver
-from poqi_checker.poqi_protocol.all_nodes.premises import may_skip_ignored
-from poqi_checker.poqi_protocol.all_nodes.skipped_events import premise_of
-from poqi_checker.poqi_protocol.all_nodes.system import PoqiSystem
 from poqi_checker.poqi_protocol.plain_search_in_rounds.engine import (
     PlainSearchEngine,
     judge_unviolated,
@@ -37,6 +33,7 @@ from poqi_checker.poqi_protocol.plain_search_in_rounds.search import GlobalState
 from poqi_checker.poqi_protocol.plain_search_in_rounds.violating_run import rebuild_deliveries
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import Finding, RulesMet, SearchResult, Status
+from poqi_checker.poqi_protocol.stand_ins.scan import UnsupportedError
 from poqi_core.history import Facet
 from poqi_core.messages.events import Event, Received
 from poqi_core.misbehaviour import without_reward
@@ -46,32 +43,32 @@ from poqi_core.runs.possible_events import DepartureError
 from poqi_core.runs.run import Delivery, Run
 
 
+def build_rules(case: Instance, fields: Collection[str]) -> AbstractRules:
+    """Return the rules of a round for ``case``, with empty pools."""
+    run = case.run("rounds", ())
+    if "sample" in fields:  # A quoted reward is opaque in every event.
+        return AbstractRules(run, AnySampleSteps(case.config, fields))
+    is_read = any(name.endswith(".reward") for name in case.read_fields)
+    drops_quotes = "rewards" in fields and not is_read
+    return AbstractRules(run, AbstractSteps(case.config, fields, drops_quotes=drops_quotes))
+
+
 def list_attempts(
-    cases: Sequence[Instance], fields: Collection[str], facets: Facet
+    cases: Sequence[Instance], rules: AbstractRules, facets: Facet
 ) -> Iterator[AbstractSearch]:
     """Yield a search of ``cases``, and a new one for each that is outdated; the pools stay."""
     runs = [case.run("rounds", ()) for case in cases]
-    is_any = "sample" in fields
-    config = cases[0].config
-    if is_any:  # A quoted reward is opaque in every event.
-        rules = AbstractRules(runs[0], AnySampleSteps(config, fields))
-    else:
-        is_read = any(name.endswith(".reward") for name in cases[0].read_fields)
-        steps = AbstractSteps(config, fields, drops_quotes="rewards" in fields and not is_read)
-        rules = AbstractRules(runs[0], steps)
-    search = AnySampleSearch if is_any else AbstractSearch
-    tries_everything = is_any or not may_skip_ignored(cases[0])
-    system = PoqiSystem(cases[0], tries_everything=tries_everything)
+    search = AnySampleSearch if isinstance(rules.steps, AnySampleSteps) else AbstractSearch
     while True:
-        events = AbstractEvents(cases[0], rules, byzantine_messages, premise_of(system, rules))
-        yield search(AbstractRounds(events, facets), runs)
+        yield search(AbstractRounds(NodeEvents(cases[0], rules, byzantine_messages), facets), runs)
 
 
 class AbstractEngine(PlainSearchEngine):
     """The searches of consecutive ``cases``, with these ``fields`` of the state abstracted.
 
     Cases of one sample soon reach the same states, so those of one kind are searched together.
-    They all get the same findings, and a violating run can be that of any of them.
+    They all get the same findings, and a violating run can be that of any of them.  The next kind
+    goes on with their steps and their pools.
     """
 
     def __init__(self, fields: Collection[str], cases: Sequence[Instance]) -> None:
@@ -104,11 +101,17 @@ class AbstractEngine(PlainSearchEngine):
         searched = [entry for entry in properties if not entry.facets & hidden]
         if "sample" in self._fields:
             searched = list(map(_in_many_samples, searched))
-        judge = _Judge(cases, searched)
+        judge = _Judge(cases, searched, self._fields)
         findings: dict[str, Finding] = {entry.name: Status.NEEDS_FIELD for entry in properties}
         if searched:
-            findings |= judge.search(self._fields, budget)
-            gc.collect()  # The caches form cycles, and would stay beside those of the next cases.
+            first = cases[0]
+            bounds = replace(first, predicted=()), first.byzantine
+            rules = self._rules.pop(bounds, None) or build_rules(first, self._fields)
+            findings |= judge.search(cast("AbstractRules", rules), budget)
+            if judge.is_complete and len(first.predicted) == 1:
+                self._rules[bounds] = rules
+            else:
+                rules.close()
         self._found |= dict.fromkeys(cases, SearchResult(findings, met=judge.met))
         return SearchResult(findings, judge.states, judge.transitions, met=judge.met)
 
@@ -122,19 +125,21 @@ def _in_many_samples(entry: Property) -> Property:
 def _kind_of(case: Instance) -> Hashable:
     """Return what cases that are searched together have in common.
 
-    Properties such as unanimity ask which labels are predicted, but not by whom.  Renamed cases
-    have few states in common with the others, and would only add to the memory of their search.
+    Properties such as unanimity ask which labels are predicted, but not by whom.
     """
     if len(case.predicted) > 1:
         return case
-    labels = frozenset(case.predicted[0]), is_renaming(case.predicted)
-    return replace(case, predicted=()), case.byzantine, labels
+    return replace(case, predicted=()), case.byzantine, frozenset(case.predicted[0])
 
 
 class _Judge:
     """The findings on some properties, in cases that are searched together."""
 
-    def __init__(self, cases: Sequence[Instance], properties: Sequence[Property]) -> None:
+    def __init__(
+        self, cases: Sequence[Instance], properties: Sequence[Property], fields: Collection[str]
+    ) -> None:
+        self.is_complete = False
+        self._fields = fields
         self.states = self.transitions = 0
         self.met = RulesMet()
         self._cases = cases
@@ -143,24 +148,22 @@ class _Judge:
         self._runs: dict[str, Finding] = {}
         self._doubted: set[str] = set()
 
-    def search(self, fields: Collection[str], budget: Budget) -> dict[str, Finding]:
+    def search(self, rules: AbstractRules, budget: Budget) -> dict[str, Finding]:
         """Search until an attempt is not outdated, and return the finding on each property."""
-        attempts = list_attempts(self._cases, fields, self._observers[0].facets)
+        attempts = list_attempts(self._cases, rules, self._observers[0].facets)
         try:
             with bounded_by(budget):
                 while True:
-                    with suppress(OutdatedError):
-                        findings = self._attempt(search := next(attempts), budget)
-                        search.close()
+                    with closing(next(attempts)) as search, suppress(OutdatedError):
+                        findings = self._attempt(search, budget)
+                        self.is_complete = True
                         return findings | self._runs
-                    del search
-                    gc.collect()
         except ExhaustedError:
             return dict.fromkeys(self._open, Status.UNFINISHED) | self._runs
         except UnsupportedError as error:
-            if "sample" in fields:
+            if "sample" in self._fields:
                 if error.status is Status.FIELD_DECIDES_STEP:
-                    error.field = " or ".join(sorted({*fields} - {"sample"}))
+                    error.field = " or ".join(sorted({*self._fields} - {"sample"}))
                 with_advice(error)
             self.met = self.met._replace(place=error.place)
             return dict.fromkeys(self._open, error.status) | self._runs

@@ -25,8 +25,8 @@ from poqi_checker.poqi_protocol.abstraction.opaque_numbers import (
     Unknown,
     list_branches,
 )
-from poqi_checker.poqi_protocol.abstraction.scan import UnsupportedError
 from poqi_checker.poqi_protocol.results.verdicts import Status
+from poqi_checker.poqi_protocol.stand_ins.scan import UnsupportedError
 from poqi_core.config import Config, ConfigError
 
 _ADVICE = "compute nothing from samples when a Config is built; let the rule ask config.is_last"

@@ -26,8 +26,8 @@ from types import CellType, FunctionType, ModuleType, NoneType
 from typing import NoReturn, ParamSpec, TypeVar, cast
 
 from poqi_checker.poqi_protocol.abstraction.opaque_numbers import OPAQUE, OpaqueFraction
-from poqi_checker.poqi_protocol.abstraction.scan import UnsupportedError, has_own_rules
 from poqi_checker.poqi_protocol.results.verdicts import Status
+from poqi_checker.poqi_protocol.stand_ins.scan import UnsupportedError, has_own_rules
 from poqi_common import source
 from poqi_core.config import Config
 from poqi_core.node.node_in_step import Node

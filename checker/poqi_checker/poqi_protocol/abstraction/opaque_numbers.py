@@ -13,8 +13,8 @@ from typing import NoReturn, TypeAlias, TypeVar, cast
 
 from poqi_checker.budget import check_budget
 from poqi_checker.field_watch import is_only_printed
-from poqi_checker.poqi_protocol.abstraction.scan import UnsupportedError, refuse_other_uses
 from poqi_checker.poqi_protocol.results.verdicts import Status
+from poqi_checker.poqi_protocol.stand_ins.scan import UnsupportedError, refuse_other_uses
 
 Ask: TypeAlias = Callable[[], bool]
 """A function that answers the next question."""

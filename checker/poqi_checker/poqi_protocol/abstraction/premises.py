@@ -15,14 +15,16 @@ from operator import itemgetter
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.abstraction.advice import with_advice
 from poqi_checker.poqi_protocol.abstraction.any_sample import HAS_LEFT, AnySampleSteps
-from poqi_checker.poqi_protocol.abstraction.scan import UnsupportedError
-from poqi_checker.poqi_protocol.abstraction.steps import Result, Written, apply_writes
 from poqi_checker.poqi_protocol.assumptions.omitted_lies import find_omitted_lie
 from poqi_checker.poqi_protocol.assumptions.scores import find_use_of_scores
 from poqi_checker.poqi_protocol.assumptions.tested_step import ConfigWithStep
+from poqi_checker.poqi_protocol.stand_ins.scan import UnsupportedError
+from poqi_checker.poqi_protocol.stand_ins.state import apply_writes
+from poqi_checker.poqi_protocol.stand_ins.step_memory import Written
 from poqi_core.config import Config
 from poqi_core.messages.events import Event
 from poqi_core.node.state import NodeState
+from poqi_core.node.step_outputs import Output
 
 _ALWAYS_READ = [NodeState._fields.index(name) for name in ("node", "view")]
 
@@ -40,7 +42,7 @@ class _OpaqueConfig(ConfigWithStep):
         """An event -> the places that its step has read -> the values there -> the result."""
         return defaultdict(lambda: defaultdict(dict))
 
-    def step(self, state: NodeState, event: Event) -> Result:
+    def step(self, state: NodeState, event: Event) -> tuple[NodeState, tuple[Output, ...]]:
         """Return the outputs of all branches, and the state of one; the rewards stay."""
         if state.sample:
             return state, HAS_LEFT
@@ -55,7 +57,7 @@ class _OpaqueConfig(ConfigWithStep):
         writes, outputs = known
         if not writes:
             return state, outputs
-        return apply_writes(flat, writes.items())._replace(rewards=state.rewards), outputs
+        return apply_writes(state, writes.items())._replace(rewards=state.rewards), outputs
 
     def _learn(self, state: NodeState, event: Event) -> tuple[tuple[int, ...], Written]:
         """Return the places that the step reads, and its result."""

@@ -1,8 +1,8 @@
 """Run the plain or the reduced search on one case, and choose the reductions."""
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple, TypeAlias, cast
 
 from poqi_checker.budget import Budget
 from poqi_checker.engine.plain_search import Interleavings
@@ -23,6 +23,7 @@ from poqi_checker.poqi_protocol.all_nodes.premises import (
     ignored_events_have_no_effect,
 )
 from poqi_checker.poqi_protocol.all_nodes.records import Facts
+from poqi_checker.poqi_protocol.all_nodes.remembered_system import RememberedSystem
 from poqi_checker.poqi_protocol.all_nodes.rounds import (
     KnownRounds,
     LockStepStateSpace,
@@ -34,12 +35,17 @@ from poqi_checker.poqi_protocol.all_nodes.system import HonestMessage, PoqiSyste
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import Finding, RulesMet, SearchResult, Status
 from poqi_checker.question import Question
-from poqi_checker.system import Exploration, Seen, ViolatingRun
-from poqi_core.node.state import NodeState
+from poqi_checker.system import Exploration, Seen, System, ViolatingRun
 from poqi_core.properties import Property
 from poqi_core.runs.run import Delivery, Run
 
-PoqiTables: TypeAlias = Tables[NodeState, PossibleEvent, HonestMessage, Facts]
+PoqiTables: TypeAlias = Tables[Hashable, PossibleEvent, HonestMessage, Facts]
+
+
+def _remembers_steps(question: Question) -> bool:
+    """Return whether the steps come from a memory, which needs no premise on ignored events."""
+    # A step of a repaired protocol reads nearly all of its state.
+    return not question.config.uses_evidence and question.engine != "fast"
 
 
 def system_of(question: Question, instance: Instance, properties: Sequence[Property]) -> PoqiSystem:
@@ -53,8 +59,8 @@ def system_of(question: Question, instance: Instance, properties: Sequence[Prope
     # No test of a premise counts for edits of the published protocol.  For the others, the tests
     # have few of the values of a field that liars vary, and only the shipped timers.
     is_untested = bool(instance.read_fields) or safeguards.has_other_timers
-    is_untested |= safeguards.tries_everything and not instance.config.uses_evidence
-    is_plain = is_untested or (question.unreduced and safeguards.tries_everything)
+    is_untested |= safeguards.are_rules_edited and not instance.config.uses_evidence
+    is_plain = is_untested or (question.unreduced and safeguards.are_rules_edited)
     return PoqiSystem(
         instance,
         name_signers=question.unreduced
@@ -62,7 +68,9 @@ def system_of(question: Question, instance: Instance, properties: Sequence[Prope
         or reads_signers
         or not counts_signers(instance.config),
         shows_sends=any(entry.of_signed is not None for entry in properties),
-        tries_everything=is_plain or not ignored_events_have_no_effect(instance.config),
+        tries_everything=is_plain
+        or _remembers_steps(question)
+        or not ignored_events_have_no_effect(instance.config),
         lets_votes_wait=question.network == "asynchronous"
         and not (question.unreduced or reads_signers or is_untested)
         and counts_signers(instance.config)
@@ -88,7 +96,9 @@ def explore(
     tables: PoqiTables | LockStepTables
     names_signers = system.names_signers
     if question.network == "asynchronous":
-        tables = Tables(system)
+        # The searches only compare states, so either kind will do.
+        nodes = RememberedSystem(system) if _remembers_steps(question) else system
+        tables = Tables(cast("System[Hashable, PossibleEvent, HonestMessage, Facts]", nodes))
     else:
         build = LockStepTables if shared is None else shared.build_tables
         tables = build(system, question.network)
@@ -204,7 +214,7 @@ class _Explorer:
         dominate = not (self.question.unreduced or config.has_timers or safeguards.has_other_timers)
         state_space = LockStepStateSpace(tables, observer, dominate=dominate, known=known)
         found = Search(state_space).explore(self.budget, self.limits)
-        if dominate and safeguards.tries_everything and tables.rules.has_met_timer():
+        if dominate and safeguards.are_rules_edited and tables.rules.has_met_timer():
             # A state that differs in its timers is not dominated, and ``known`` lacks such states.
             state_space = LockStepStateSpace(tables, observer, dominate=False)
             found = Search(state_space).explore(self.budget, self.limits)

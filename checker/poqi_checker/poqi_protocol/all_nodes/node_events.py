@@ -4,99 +4,32 @@ All searches of rounds take a node's events from here, including those of :mod:`
 States and events are their numbers in :class:`poqi_core.runs.lock_step_rounds.RoundRules`.
 """
 
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
-from copy import copy
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cache, cached_property, partial
-from typing import Protocol, Self, TypeAlias
+from typing import Protocol, TypeAlias
 
-from poqi_checker.budget import count_work
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.all_nodes.records import REMARKS, Facts, observed_outputs
+from poqi_checker.poqi_protocol.all_nodes.shared_rules import SharedRules, TriedLies
 from poqi_core.interning import Numbering
 from poqi_core.messages.events import Received, RoundEnded, Sample
 from poqi_core.messages.quoted_signatures import Statement
 from poqi_core.node.step_outputs import Output, Send
-from poqi_core.runs.lock_step_rounds import NodeInRound, RoundRules
-from poqi_core.runs.run import Run
+from poqi_core.runs.lock_step_rounds import NodeInRound
 from poqi_traces.effects import has_effect
-
-WORK_OF_AN_EVENT = 10
-"""The work of trying one event at a node."""
-
-_WORK_OF_ANY_LIE = 1
-"""The same if every lie is tried, since a node ignores most of them at once."""
 
 Lies: TypeAlias = Callable[[Instance], Iterable[tuple[Received, tuple[Statement, ...]]]]
 """Lists what the liars of a case can send, each with the honest statements that it quotes."""
 
 
 class Premise(Protocol):
-    """Which events have no effect, so that a search need not try them."""
+    """Which events have no effect, so that a search need not try them; as in ``SharedRules``."""
 
     def is_stale(self, state: int, message: int) -> bool:
         """Return whether ``message`` has no effect in ``state``, nor in any later one."""
 
-    def list_lies_to_try(self, state: int, lies: Collection[int]) -> Collection[int]:
-        """Return those of ``lies`` that may have an effect in ``state``."""
-
-    def note_lie(self, state: int, lie: int, outputs: tuple[Output, ...]) -> None:
-        """Learn the ``outputs`` of one of these lies."""
-
-
-class SharedRules(RoundRules):
-    """The rules of a round, whose cached steps can serve other predictions too."""
-
-    def __init__(self, run: Run) -> None:
-        super().__init__(run)
-        self._within_limits: dict[int, bool] = {}
-        self._without_timer: set[int] = set()
-
-    def is_within_limits(self, state: int) -> bool:
-        """Return whether a node in ``state`` is within the limits; a search asks that often."""
-        if state not in self._within_limits:
-            self._within_limits[state] = super().is_within_limits(state)
-        return self._within_limits[state]
-
-    def due_without_mail(self, here: NodeInRound) -> frozenset[int]:
-        """Return what ``begin`` makes due besides mail and timers: early messages, and a sample."""
-        return here.due.union(self._events_without_message(here))
-
-    def has_met_timer(self) -> bool:
-        """Return whether a timer has an effect in one of the known states."""
-        for state in range(len(self.states)):
-            if state not in self._without_timer and self.is_within_limits(state):
-                timers = self.running_timers(state)
-                if self.effective(NodeInRound(state), timers.known + timers.added):
-                    return True
-                self._without_timer.add(state)
-        return False
-
-    def are_runs_finite(self) -> bool:
-        """Return whether the known steps allow no endless run.
-
-        That is so if no node sends without a change of its state, and no state leads to itself.
-        """
-        if any(one.sent and one.state == state for (state, _), one in self._effects.items()):
-            return False
-        later: list[list[int]] = [[] for _ in self.states.values]
-        earlier = [0] * len(later)
-        for state, after in self.transitions():
-            later[state].append(after)
-            earlier[after] += 1
-        # A topological order; ``graphlib`` would take several times the time and the memory.
-        order = [state for state, count in enumerate(earlier) if not count]
-        for state in order:
-            for after in later[state]:
-                earlier[after] -= 1
-                if not earlier[after]:
-                    order.append(after)
-        return len(order) == len(later)
-
-    def with_predictions_of(self, run: Run) -> Self:
-        """Return the rules for ``run``, which has other predictions, with the same caches."""
-        other = copy(self)
-        other._run = run
-        return other
+    def try_lies(self, state: int, lies: Sequence[int]) -> TriedLies:
+        """Return the ``lies`` that count in ``state``."""
 
 
 class NodeEvents:
@@ -115,13 +48,15 @@ class NodeEvents:
         premise: Premise | None = None,
         hidden: tuple[type[Output], ...] = (*REMARKS, Send),
     ) -> None:
-        """Without a ``premise``, every event is tried; properties do not see ``hidden`` outputs."""
+        """Only a ``premise`` lets an event go untried; properties see no ``hidden`` outputs."""
         self.instance, self.rules = instance, rules
-        self._list_lies, self._premise, self._hidden = lies, premise, hidden
+        self._list_lies, self._premise, self._hidden = lies, premise or rules, hidden
         self._is_stale = cache(self._find_stale)
         self._skips_idle = instance.config.has_broadcast and premise is not None
         """With broadcast, an event that has no effect now has none later in the round either."""
         self._signed: Numbering[Statement] = Numbering()
+        self.tried = cache(self._try_lies)
+        """Node state -> its lies with results, and its noted ones with their next states."""
         self._lies: dict[int, list[int]] = {}
         """Node state -> the messages of faulty nodes that count in it."""
 
@@ -166,12 +101,10 @@ class NodeEvents:
             return False
         if not self.rules.is_within_limits(state):
             return True
-        return self._premise is not None and self._premise.is_stale(state, event)
+        return not self.instance.may_go_back and self._premise.is_stale(state, event)
 
     def without_stale(self, here: NodeInRound) -> NodeInRound:
         """Return the node without its messages if it has left the bounds, or that are stale."""
-        if self._premise is None and self.rules.is_within_limits(here.state):
-            return here
         stale = [event for event in here.due if self._is_stale(here.state, event)]
         return here._replace(due=here.due.difference(stale)) if stale else here
 
@@ -199,27 +132,13 @@ class NodeEvents:
     def lies(self, state: int, signed: int) -> Iterator[int]:
         """Yield the messages of faulty nodes that can arrive in ``state`` and count there."""
         if state not in self._lies:
-            self._try_lies(state)
+            loud, noted = self.tried(state)
+            self._lies[state] = sorted([*loud, *noted])
         return (lie for lie in self._lies[state] if not self.byzantine[lie] & ~signed)
 
-    def _try_lies(self, state: int) -> None:
-        rules, premise = self.rules, self._premise
-        lies = premise.list_lies_to_try(state, self.byzantine) if premise else self.byzantine
-        before, events = rules.states.values[state], rules.events.values
-        counting = []
-        # A node ignores most lies, which would fill the cache of ``rules.effect``.  So a lie goes
-        # through that cache at once only if it has counted in the state before this one.
-        likely = set(self._lies.get(rules.came_from.get(state, state), ()))
-        for lie in lies:
-            if lie in likely:
-                effect = rules.effect(state, lie)
-                after, outputs = rules.states.values[effect.state], effect.outputs
-            else:
-                after, outputs = rules.step(before, events[lie])
-            if has_effect(before, after, outputs):
-                rules.effect(state, lie)  # The numbers of states follow the order of the lies.
-                counting.append(lie)
-            if premise:
-                premise.note_lie(state, lie, outputs)
-        count_work((WORK_OF_AN_EVENT if premise else _WORK_OF_ANY_LIE) * len(lies))
-        self._lies[state] = counting
+    @cached_property
+    def _every_lie(self) -> list[int]:
+        return list(self.byzantine)
+
+    def _try_lies(self, state: int) -> TriedLies:
+        return self._premise.try_lies(state, self._every_lie)

@@ -1,8 +1,8 @@
 """Test on random events what the searches of all nodes together assume of the protocol's code.
 
-- Searches skip an event that a node has ignored, forever or until its next view, sample or ballot.
-  The test delivers such events anyway, and the node must still do nothing.  With edited rules, the
-  plain search does not rely on this.
+- The searches of a repaired protocol, and the ordered search, skip an event that a node has
+  ignored, forever or until its next view, sample or ballot.  The test delivers such events anyway,
+  and the node must still do nothing.
 - Searches defer the votes (prepares and commits) of faulty nodes until they can complete a quorum.
   The test checks that a vote has no effect before that.
 - Searches keep only the number of the signers of a certificate.
@@ -41,18 +41,13 @@ _EVER = 10**6
 """A bound on views and ballots that is too high to be reached in this test."""
 
 
-def may_skip_ignored(case: Instance) -> bool:
-    """Return whether the plain search may skip what a node ignores; never with edited rules."""
-    return not case.safeguards.tries_everything and ignored_events_have_no_effect(case.config)
-
-
 @cached_on_disk
 def ignored_events_have_no_effect(config: Config) -> bool:
     """Test on random runs whether a node that has ignored an event ignores its repeats, too."""
     config = replace(config, proofs=0)
     if not passes_on_random_walks(config, _ignores_repeated_events):
         return False
-    if not Safeguards.of(config).tries_everything:
+    if not Safeguards.of(config).are_rules_edited:
         return True
     return all(map(_skips_no_lie_in_rare_states, list_tested_configs(config)))
 

@@ -18,11 +18,11 @@ from poqi_checker.engine.search import StateSpace, Successors
 from poqi_checker.engine.transition_table import acyclic
 from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
 from poqi_checker.poqi_protocol.all_nodes.node_events import (
-    WORK_OF_AN_EVENT,
     NodeEvents,
-    SharedRules,
 )
 from poqi_checker.poqi_protocol.all_nodes.records import Facts
+from poqi_checker.poqi_protocol.all_nodes.remembered_rules import RememberedRules
+from poqi_checker.poqi_protocol.all_nodes.shared_rules import WORK_OF_AN_EVENT, SharedRules
 from poqi_checker.poqi_protocol.all_nodes.signers import anonymous_output, anonymous_state
 from poqi_checker.poqi_protocol.all_nodes.skipped_events import premise_of
 from poqi_checker.poqi_protocol.all_nodes.system import PoqiSystem
@@ -147,6 +147,7 @@ class LockStepTables(NodeEvents):
         self.has_liars = instance.fault.forges and bool(instance.byzantine)
         self.names_signers = self.has_liars or system.names_signers
         kind = SharedRules if self.names_signers else _RoundsWithoutNames
+        kind = kind if instance.config.uses_evidence else RememberedRules
         rules = kind(run) if known is None else known.with_predictions_of(run)
         premise = premise_of(system, rules)
         super().__init__(instance, rules, byzantine_messages, premise, system.hidden_types)
@@ -210,7 +211,7 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
     def may_be_endless(self) -> bool:
         """Return whether a node can return to a state, or nodes can reply to each other forever."""
         case = self._tables.instance
-        if case.config.uses_evidence and not case.safeguards.watches_steps:
+        if case.config.uses_evidence and not case.safeguards.are_rules_edited:
             return not acyclic(self._rules.transitions())  # These nodes resend by design.
         if self._rules.are_runs_finite():
             return False

@@ -9,8 +9,8 @@ does not depend on the number of processes.
 from dataclasses import replace
 
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.all_nodes.node_events import SharedRules
 from poqi_checker.poqi_protocol.all_nodes.rounds import KnownRounds, LockStepTables
+from poqi_checker.poqi_protocol.all_nodes.shared_rules import SharedRules
 from poqi_checker.poqi_protocol.all_nodes.system import PoqiSystem
 from poqi_core.history import Facet, Record
 

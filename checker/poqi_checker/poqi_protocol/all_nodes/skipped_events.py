@@ -1,21 +1,25 @@
-"""The events that a search of rounds may skip, as the rules say that they ignore them.
+"""The events that a search of a repaired protocol in rounds may skip.
+
+The rules say that they ignore them:
 
 - A lie that a node has ignored, as a duplicate for example, stays ignored within that view.
 - A lie about another view than the node's has no effect.
 - A message has no effect once its view is over, or once the node has finished.
 
-:mod:`.premises` tests this.  The plain search of edited rules does not rely on it.
+:mod:`.premises` tests this.
 """
 
-from collections.abc import Collection, Hashable
+from collections.abc import Collection, Hashable, Sequence
 from functools import cache
 from typing import cast
 
+from poqi_checker.budget import count_work
+from poqi_checker.poqi_protocol.all_nodes.shared_rules import WORK_OF_AN_EVENT, TriedLies
 from poqi_checker.poqi_protocol.all_nodes.system import PoqiSystem, PossibleEvent
 from poqi_core.messages.events import Received
 from poqi_core.node.early_messages import can_affect
-from poqi_core.node.step_outputs import Output
 from poqi_core.runs.lock_step_rounds import RoundRules
+from poqi_traces.effects import has_effect, results_in
 
 
 class SkippedEvents:
@@ -24,6 +28,7 @@ class SkippedEvents:
     def __init__(self, system: PoqiSystem, rules: RoundRules) -> None:
         self._system, self._rules = system, rules
         self._slot = cache(self._find_slot)
+        self._counting: dict[int, set[int]] = {}
         self._left: dict[int, list[int]] = {}
         """Node state -> the lies that may still have an effect in its current view or ballot."""
 
@@ -33,7 +38,30 @@ class SkippedEvents:
         node = self._rules.states.values[state]
         return not can_affect(self._system.instance.config, node, received.message)
 
-    def list_lies_to_try(self, state: int, lies: Collection[int]) -> Collection[int]:
+    def try_lies(self, state: int, lies: Sequence[int]) -> TriedLies:
+        """Return the ``lies`` that count in ``state``; keep those that may count in the next."""
+        rules, left = self._rules, self._list_lies_to_try(state, lies)
+        before, loud, noted = rules.states.values[state], [], {}
+        for lie in left:
+            # A node ignores most lies, which would fill the cache of ``effect``.
+            if lie in self._counting.get(rules.came_from.get(state, state), ()):
+                effect = rules.effect(state, lie)
+                after, outputs = rules.states.values[effect.state], effect.outputs
+            else:
+                after, outputs = rules.step(before, rules.events.values[lie])
+            if has_effect(before, after, outputs):
+                reached = rules.effect(state, lie).state
+                if results_in(outputs):
+                    loud.append(lie)
+                else:
+                    noted[lie] = reached
+            if not self._system.ignores_until_next_stage(outputs[0]):
+                self._left[state].append(lie)
+        count_work(WORK_OF_AN_EVENT * len(left))
+        self._counting[state] = {*loud, *noted}
+        return loud, noted
+
+    def _list_lies_to_try(self, state: int, lies: Collection[int]) -> Collection[int]:
         """Return ``lies``, except those about other views, and those ignored for this view."""
         system, states = self._system, self._rules.states.values
         before, slots = self._rules.came_from.get(state), system.slots(0, states[state])
@@ -44,15 +72,11 @@ class SkippedEvents:
                 return self._left[before]
         return [lie for lie in lies if slots is None or self._slot(lie) in slots]
 
-    def note_lie(self, state: int, lie: int, outputs: tuple[Output, ...]) -> None:
-        """Keep ``lie`` for the next states, unless the node ignores it until its next stage."""
-        if not self._system.ignores_until_next_stage(outputs[0]):
-            self._left[state].append(lie)
-
     def _find_slot(self, lie: int) -> Hashable:
         return self._system.slot(PossibleEvent(self._rules.events.values[lie], None))
 
 
 def premise_of(system: PoqiSystem, rules: RoundRules) -> SkippedEvents | None:
     """Return what a search of ``system`` may skip; None if it tries everything."""
-    return None if system.tries_everything else SkippedEvents(system, rules)
+    may_skip = system.instance.config.uses_evidence and not system.tries_everything
+    return SkippedEvents(system, rules) if may_skip else None

@@ -239,6 +239,12 @@ class PoqiSystem(System[NodeState, PossibleEvent, HonestMessage, Facts]):
         if process not in self._always:
             self._always[process] = tuple(self._by_itself(process))
         yield from self._always[process]
+        yield from self.further_events(process, sent)
+
+    def further_events(
+        self, process: int, sent: Collection[HonestMessage]
+    ) -> Iterable[PossibleEvent]:
+        """Yield the arrivals of the messages ``sent``."""
         for packet in sent:
             if process in packet.recipients and not self._bounds.exceeds_ballot_limit(
                 packet.message
@@ -290,10 +296,17 @@ class PoqiSystem(System[NodeState, PossibleEvent, HonestMessage, Facts]):
         after, outputs = step(self._config, state, event.event)
         if not self.names_signers:
             after, outputs = anonymous_state(after), tuple(map(anonymous_output, outputs))
+        if (told := self.convert(state, event, after, outputs)) is not None:
+            return Outcome(after, *told)
+        return Ignored.LASTING if self.ignores_until_next_stage(outputs[0]) else None
+
+    def convert(
+        self, state: NodeState, event: PossibleEvent, after: NodeState, outputs: tuple[Output, ...]
+    ) -> tuple[tuple[HonestMessage, ...], Facts | None] | None:
+        """Return what a step sends, and what it shows; None if the search need not take it."""
         if not has_effect(state, after, outputs):
-            first = outputs[0]
-            return Ignored.LASTING if self.ignores_until_next_stage(first) else None
-        sends = tuple(self._packets(process, outputs))
+            return None
+        sends = tuple(self._packets(state.node, outputs))
         facts = observed_outputs(outputs, self.hidden_types)
         if self._lets_votes_wait and not sends and not facts and event.packet is None:
             received = event.event
@@ -302,7 +315,7 @@ class PoqiSystem(System[NodeState, PossibleEvent, HonestMessage, Facts]):
             ):
                 if self._config.uses_evidence or is_only_counted(state, after, received):
                     return None
-        return Outcome(after, sends, Facts(facts, after, after == state) if facts else None)
+        return sends, Facts(facts, after, after == state) if facts else None
 
     def ignores_until_next_stage(self, output: Output) -> bool:
         """Return whether ``output`` marks an event as ignored until the :meth:`stage` changes."""

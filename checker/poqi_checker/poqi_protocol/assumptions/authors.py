@@ -1,6 +1,6 @@
 """Test that nodes of the published protocol ignore a message whose sender may not send it.
 
-The liars of a search then need not speak in another node's name, or act as a primary out of turn.
+The search by views then needs no lie in another node's name, and none of a primary out of turn.
 """
 
 from collections.abc import Iterator

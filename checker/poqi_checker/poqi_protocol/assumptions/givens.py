@@ -37,6 +37,13 @@ class Given(Enum):
         "Liars try every value of a `bool`, a `Literal`, an `Enum` or a `Label`. Any other field "
         "gives `undetermined`, and so does an added field of an event, or one that `==` ignores.",
     )
+    READS = (
+        "no step reads a state unseen",
+        "plain and reduced, of the published protocol",
+        "Watched: each real step is repeated on a stand-in that refuses all but the read of a "
+        "field, and each edited function that runs is scanned for `is` and `type()`.",
+        "That step runs again in every state.",
+    )
     NON_LABELS = (
         "nodes refuse an abstention or None in place of a label",
         "all of the published protocol, beside liars",
@@ -98,9 +105,9 @@ class Given(Enum):
     )
     SENDERS = (
         "forged senders are ignored",
-        "all of the shipped published protocol, beside liars",
+        f"{_VIEWS}, and where liars' votes wait",
         "Tested on random events of one node.",
-        "Liars also send such messages.",
+        "All nodes are searched together, with such messages.",
     )
     SIGNATURES = (
         "quoted() lists every signature in a message",
@@ -116,7 +123,7 @@ class Given(Enum):
     )
     IGNORED = (
         "ignored messages stay ignored",
-        f"all, {_BUT_EDITS}",
+        "ordered, and `--engine fast`; those of the repaired protocols, but no plain one of edits",
         "Tested on random events of one node.",
         "Every event is tried in every state.",
     )

@@ -33,7 +33,7 @@ def list_lies_without_labels(
     Unless the rules have another validation, one state stands for all: the code that refuses such
     a lie is given no state.
     """
-    if not safeguards.tries_everything:
+    if not safeguards.are_rules_edited:
         return []
     found = []
     for lie in dict.fromkeys(one for usual in lies for one in _take_labels_away(usual)):

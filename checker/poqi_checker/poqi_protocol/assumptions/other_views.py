@@ -1,7 +1,7 @@
 """Test whether nodes of the published protocol react to a proposal of another view.
 
-They do with ``--reading other_view=vote``, and may after an edit.  Liars must then also propose for
-views that the receiver is not in, and even for views beyond the bounds of the question.
+They do with ``--reading other_view=vote``, and may after an edit.  The search by views cannot
+follow that, and the liars of random runs then propose for views that the receiver is not in.
 """
 
 from dataclasses import replace

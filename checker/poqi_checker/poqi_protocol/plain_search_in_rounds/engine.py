@@ -1,6 +1,5 @@
 """Judge the properties, case by case, on the records of :mod:`..plain_search_in_rounds.search`."""
 
-import gc
 from collections.abc import Callable, Container, Hashable, Iterator, Sequence
 from dataclasses import replace
 
@@ -9,11 +8,10 @@ from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
 from poqi_checker.poqi_protocol.all_nodes.dropped_copies import with_every_copy
 from poqi_checker.poqi_protocol.all_nodes.equal_messages import find_counted_copy
-from poqi_checker.poqi_protocol.all_nodes.node_events import NodeEvents, SharedRules
+from poqi_checker.poqi_protocol.all_nodes.node_events import NodeEvents
 from poqi_checker.poqi_protocol.all_nodes.observers import RecordObserver
-from poqi_checker.poqi_protocol.all_nodes.premises import may_skip_ignored
-from poqi_checker.poqi_protocol.all_nodes.skipped_events import premise_of
-from poqi_checker.poqi_protocol.all_nodes.system import PoqiSystem
+from poqi_checker.poqi_protocol.all_nodes.remembered_rules import RememberedRules
+from poqi_checker.poqi_protocol.all_nodes.shared_rules import SharedRules
 from poqi_checker.poqi_protocol.plain_search_in_rounds.search import (
     GlobalState,
     NodeRounds,
@@ -29,9 +27,6 @@ from poqi_core.runs.run import Run
 
 MOST_LOCAL_STATES = 1_000_000
 """With more local states than this, the next case begins anew, to bound the memory."""
-
-_MANY_LOCAL_STATES = 50_000
-"""So many take enough memory to be worth a run of the garbage collector."""
 
 
 def can_search_by_sets(question: Question, entry: Property) -> bool:
@@ -90,20 +85,20 @@ class PlainSearchEngine:
 
     def __init__(
         self,
-        build_rules: Callable[[Run], SharedRules] = SharedRules,
+        build_rules: Callable[[Run], SharedRules] = RememberedRules,
         *,
         repeats_alone: bool = False,
     ) -> None:
         self._build_rules = build_rules
         self._repeats_alone = repeats_alone
+        self._rules: dict[Hashable, SharedRules] = {}
         self._known: dict[Hashable, NodeRounds] = {}
 
     def close(self) -> None:
         """Forget the rounds of earlier cases, and free their memory."""
-        is_large = self._count_local_states() > _MANY_LOCAL_STATES
-        self._known.clear()
-        if is_large:  # The caches form cycles, and would stay until the next ones are large too.
-            gc.collect()
+        for caches in self._known, self._rules:
+            while caches:
+                caches.popitem()[1].close()
 
     def _count_local_states(self) -> int:
         return sum(len(nodes.locals) for nodes in self._known.values())
@@ -113,12 +108,12 @@ class PlainSearchEngine:
         if self._count_local_states() > MOST_LOCAL_STATES:
             self.close()
         run = instance.run("rounds", ())
-        setting = replace(instance, predicted=()), instance.byzantine, instance.labels, facets
+        bounds = replace(instance, predicted=()), instance.byzantine
+        if bounds not in self._rules:
+            self._rules[bounds] = self._build_rules(run)
+        setting = bounds, instance.labels, facets
         if setting not in self._known:
-            tries_everything = not may_skip_ignored(instance)
-            system = PoqiSystem(instance, tries_everything=tries_everything)
-            rules = self._build_rules(run)
-            events = NodeEvents(instance, rules, byzantine_messages, premise_of(system, rules))
+            events = NodeEvents(instance, self._rules[bounds], byzantine_messages)
             self._known[setting] = NodeRounds(events, facets)
         return PlainSearchInRounds(self._known[setting], run)
 
@@ -165,4 +160,6 @@ class PlainSearchEngine:
             findings[entry.name] = found if is_real else Status.RECORDS_AGAIN
         counted = Status.SENT_TWICE in findings.values() and find_counted_copy(rules)
         met = RulesMet(place=counted or "")
-        return SearchResult(findings, search.states, search.transitions, met=met)
+        result = SearchResult(findings, search.states, search.transitions, met=met)
+        search.close()
+        return result

@@ -33,11 +33,10 @@ This assumes nothing about the rules: ``step`` runs in both states, and the resu
 from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator
 from functools import cache
-from itertools import filterfalse, islice
+from itertools import islice
 
 from poqi_checker.budget import check_budget
 from poqi_checker.poqi_protocol.all_nodes.node_events import NodeEvents
-from poqi_core.node.state import awaited_sample
 from poqi_core.runs.lock_step_rounds import NodeInRound
 
 
@@ -57,26 +56,21 @@ class QuietLies:
         self._wait = wait
         self.quiet = cache(self._find_quiet)
         self.above = cache(self._find_above)
-        self._awaited = cache(self._find_awaited)
+        self._awaited = cache(self._rules.find_awaited)
         self._loud = cache(self._find_loud)
         self._differing = cache(self._find_differing)
         self._differing_by_lies = cache(self._find_differing_by_lies)
         self._stand_ins = cache(self._choose_stand_ins)
         self._unlike = cache(self._find_unlike)
 
-    def _list_noted(self, state: int) -> Iterable[tuple[int, int]]:
-        """Yield each lie on which a node sends and records nothing, with the next state."""
-        for lie in self._events.lies(state, 0):
-            effect = self._rules.effect(state, lie)
-            if not effect.sent and self._events.shown(state, lie) is None:
-                yield lie, effect.state
-
     def _find_quiet(self, state: int) -> dict[int, int]:
         check_budget()
         if self._rules.can_crash(state) or not self._rules.is_within_limits(state):
             return {}
-        noted, awaited = self._list_noted(state), self._awaited
-        return {lie: upper for lie, upper in noted if awaited(upper) == awaited(state)}
+        (_, noted), awaited = self._events.tried(state), self._awaited(state)
+        if all(self._awaited(upper) == awaited for upper in noted.values()):
+            return noted
+        return {lie: upper for lie, upper in noted.items() if self._awaited(upper) == awaited}
 
     def _find_above(self, state: int) -> Collection[int]:
         queue, found = [state], {state: None}  # Unlike a set, a dictionary keeps the order.
@@ -89,11 +83,6 @@ class QuietLies:
 
     def _list_others_above(self, state: int) -> Iterable[int]:
         return islice(self.above(state), 1, None)
-
-    def _find_awaited(self, state: int) -> Hashable:
-        """Return all that ``RoundRules`` reads of a state, besides the effects of events."""
-        rules, value = self._rules, self._rules.states.values[state]
-        return awaited_sample(value), rules.running_timers(state), rules.is_within_limits(state)
 
     def _list_timers(self, state: int) -> Iterable[int]:
         timers = self._rules.running_timers(state)
@@ -122,8 +111,9 @@ class QuietLies:
                 served |= left.difference(*(self._differing(lower, event) for event in due))
         return chosen[1:]
 
-    def _find_loud(self, state: int) -> tuple[int, ...]:
-        return tuple(filterfalse(self.quiet(state).__contains__, self._events.lies(state, 0)))
+    def _find_loud(self, state: int) -> list[int]:
+        (with_results, noted), quiet = self._events.tried(state), self.quiet(state)
+        return with_results if quiet is noted else [*with_results, *(noted.keys() - quiet.keys())]
 
     def _find_differing_by_lies(self, lower: int) -> tuple[int, ...]:
         """Return the states above ``lower`` with a lie that is neither quiet nor alike."""
@@ -138,13 +128,11 @@ class QuietLies:
 
     def _compare(self, lower: int, event: int, uppers: Iterable[int]) -> Iterator[int]:
         """Yield the ``uppers`` in which ``event`` is not alike."""
-        effect = self._rules.effect
-        low, _, _, outputs = effect(lower, event)
+        low, _, _, outputs = self._rules.effect(lower, event)
         # A record can depend on the next state, so a step that shows something must have the same.
         shows = self._events.shown(lower, event) is not None
-        for upper in uppers:
-            up, _, _, others = effect(upper, event)
-            is_same = outputs == others and (low == lower) == (up == upper)
+        for upper, up, others in self._rules.list_results(event, uppers):
+            is_same = (outputs is others or outputs == others) and (low == lower) == (up == upper)
             if not (is_same and (low == up or (not shows and up in self.above(low)))):
                 yield upper
 

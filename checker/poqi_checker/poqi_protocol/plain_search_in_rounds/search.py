@@ -135,6 +135,11 @@ class NodeRounds:
         self._successors: dict[int, tuple[int, ...]] = {}
         self._ends: dict[int, tuple[Mail, int] | None] = {}
 
+    def close(self) -> None:
+        """Free the caches, which form cycles; the rules stay."""
+        for part in self.lies, self.events, self:
+            vars(part).clear()
+
     def intern(self, value: _Value) -> _Value:
         """Return one object for all equal values, which then compare at once."""
         return cast("_Value", self._interned.setdefault(value, value))
@@ -313,6 +318,10 @@ class PlainSearchInRounds:
                         self.came_from[after] = begun
                         self.is_cut |= any(len(self._uncut(one)) < len(one) for one in after)
                         waiting[sum(map(self._lowest_view, after))].append(after)
+
+    def close(self) -> None:
+        """Free the caches of this case, which form cycles too."""
+        vars(self).clear()
 
     def _report_views(self, wave: Iterable[GlobalState], budget: Budget) -> None:
         """Tell the progress line how many of the views some node has surely begun."""

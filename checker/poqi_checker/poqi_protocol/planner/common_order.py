@@ -46,6 +46,11 @@ USUAL_WORK = 20_000_000
 _STATES_IN_ROUNDS = 20_000
 """The most states for the verdict in rounds, whose violations are of no use here."""
 
+_UNSURE = (
+    "no violation was found, but the ordered search leaves out some lies; edited rules with liars "
+    "hold here only if they do in rounds"
+)
+
 _CARRIED = "as in rounds"
 """What a ``holds`` that is carried over says of itself."""
 
@@ -53,10 +58,12 @@ _CARRIED = "as in rounds"
 def by_verdict_in_rounds(
     answer: PartialAnswer, question: Question, ask_methods: Callable[[PartialAnswer], None]
 ) -> None:
-    """Take each ``holds`` that the quick methods of ``ask_methods`` find in rounds."""
+    """Take each ``holds`` that ``ask_methods`` finds in rounds; quickly, for shipped rules."""
     limits = answer.limits_left()
     states = _STATES_IN_ROUNDS if limits.states is None else min(limits.states, _STATES_IN_ROUNDS)
-    limits = replace(limits, states=states, searches=not question.has_liars, shortest_work=0)
+    if not question.edits_published_rules:  # These have no other way to a holds.
+        limits = replace(limits, states=states, searches=not question.has_liars)
+    limits = replace(limits, shortest_work=0)
     teller = answer.teller
 
     def tell(progress: Progress) -> None:
@@ -247,6 +254,10 @@ class _Sweep:
                 )
         is_whole = self._finished == len(self._cases)
         if is_whole and Status.BEYOND not in findings.values():
+            if self._question.edits_published_rules and self._question.has_liars:
+                return PropertyResult(
+                    entry.name, Verdict.UNDETERMINED, method=method, reason=_UNSURE
+                )
             return holds(entry, findings, method)
         return PropertyResult(entry.name, Verdict.UNDETERMINED, beyond=is_whole, method=method)
 

@@ -1,16 +1,11 @@
-"""The random runs before a search: a few before the quick methods, and the rest after them.
-
-Under edited rules, the rest take turns with the plain search (:mod:`.turns`).
-"""
+"""The random runs before a search: a few before the quick methods, and the rest after them."""
 
 from collections.abc import Mapping
-from functools import partial
 
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
-from poqi_checker.poqi_protocol.planner.turns import take_turns
 from poqi_checker.question import MOST_INSTANCES, Question
 from poqi_checker.verdict import Verdict
 from poqi_core.properties import Property
@@ -43,10 +38,8 @@ def by_further_runs(answer: PartialAnswer, question: Question) -> None:
         return
     runs, counts = answer.postponed_runs
     answer.postponed_runs = None
-    further = range(runs.runs, max(counts.values()))
-    take_turns(answer, question, further, partial(_play, answer, runs, counts))
     if not answer.is_interrupted:
-        _play(answer, runs, counts, further.stop)
+        _play(answer, runs, counts, max(counts.values()))
     left = answer.open(question.properties)
     if "evidence-agreement" in runs.violations and left and Effort(question).has_unbounded_lies:
         # Only agreement on evidence could have made a search of these lies feasible.

@@ -61,7 +61,7 @@ def with_late_samples(
         QuestionError: an edited rule is not deterministic.
     """
     config = question.config
-    is_edited = config.uses_evidence and question.safeguards.tests_holds
+    is_edited = config.uses_evidence and question.safeguards.are_rules_edited
     if not (is_edited and question.has_default_samples) or question.is_beyond_all_methods:
         return answered
     # A user's property may be written for the samples of the question.

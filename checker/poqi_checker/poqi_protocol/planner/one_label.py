@@ -26,7 +26,7 @@ def is_target(question: Question, entry: Property) -> bool:
 
 def obstacle(question: Question, entry: Property) -> str | None:
     """Say why one label cannot stand for all; None if it may."""
-    if question.safeguards.proves_again:
+    if question.safeguards.are_rules_edited:
         return CausedByRules("edited rules may let labels steer the ballots")
     return question.named_engine
 

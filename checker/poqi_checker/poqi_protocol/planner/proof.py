@@ -81,7 +81,7 @@ def by_proof(answer: PartialAnswer, question: Question) -> str | None:
                 )
     proved = proved_config(question.config)
     if (
-        question.safeguards.proves_again
+        question.safeguards.are_rules_edited
         and (reason := gap_in_steps(question.config, proved)) is not None
     ):
         return _by_runs_alone(answer, question, runs, CausedByRules(reason))
@@ -107,7 +107,7 @@ def _step_outside_the_proof(
     answer: PartialAnswer, question: Question, runs: RandomRuns
 ) -> ForbiddenStep | None:
     """Return a step that the conformance check or the ``runs`` show; None if there is none."""
-    if question.safeguards.proves_again:
+    if question.safeguards.are_rules_edited:
         _tell_of_unproved_python(answer, question)
     effort = Effort(question)
     # Most runs come after the check, since a step that it refutes can steer them.

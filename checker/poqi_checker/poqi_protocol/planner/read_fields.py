@@ -10,6 +10,7 @@ from dataclasses import replace
 
 from poqi_checker.field_watch import FieldReadError, watching_fields
 from poqi_checker.instance import Instance
+from poqi_checker.poqi_protocol.all_nodes.remembered_rules import WentBackError
 from poqi_checker.poqi_protocol.assumptions.open_fields import OpenField, list_open_fields
 from poqi_checker.poqi_protocol.results.verdicts import Finding, InstanceResult, Status
 from poqi_checker.question import Question
@@ -25,9 +26,12 @@ class ReadFields:
     """What the searches of some cases of ``question`` have seen the rules read."""
 
     def __init__(self, question: Question) -> None:
-        self._open = list_open_fields(question.config) if question.safeguards.watches_steps else {}
+        self._open = (
+            list_open_fields(question.config) if question.safeguards.are_rules_edited else {}
+        )
         self._drops_quotes = "rewards" in question.abstract and not question.is_for_any_sample
         self._varied: frozenset[str] = frozenset()
+        self._may_go_back = False
         self._unexhausted: dict[str, tuple[Status, str]] = {
             name: (Status.READS_UNCOMPARED, f"perhaps {name}, whose class has no slots to watch")
             for name, field in self._open.items()
@@ -37,7 +41,9 @@ class ReadFields:
 
     def vary_in(self, case: Instance) -> Instance:
         """Return ``case`` with liars that vary the fields that have been read."""
-        return replace(case, read_fields=self._varied) if self._varied else case
+        if self._varied or self._may_go_back:
+            return replace(case, read_fields=self._varied, may_go_back=self._may_go_back)
+        return case
 
     def watching(self, case: Instance) -> AbstractContextManager[None]:
         """Raise :class:`.FieldReadError` if the block's search of ``case`` must begin again."""
@@ -53,8 +59,11 @@ class ReadFields:
         # An abstraction of the rewards also lets honest nodes quote 0, until that is read.
         return _lacks_values(field, case) or (self._drops_quotes and field.is_reward)
 
-    def take(self, read: FieldReadError) -> None:
-        """Let the next searches vary the field that has ended one."""
+    def take(self, read: FieldReadError | WentBackError) -> None:
+        """Let the next searches vary the field that has ended one, or forget no message."""
+        if isinstance(read, WentBackError):
+            self._may_go_back = True
+            return
         if (status := self._explain(read)) is not None:
             is_of_whole = read.is_of_whole and status in (Status.READS_REWARD, Status.READS_FIELD)
             place = f"{read.place}; {_OF_WHOLE}" if is_of_whole else read.place

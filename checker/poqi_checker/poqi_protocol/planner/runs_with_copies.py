@@ -22,7 +22,7 @@ from poqi_core.properties import EVERY_PROPERTY, Property
 
 def precede_searches(question: Question, entry: Property) -> bool:
     """Return whether the rules are edited, so that the runs come before any search."""
-    return question.is_searchable(entry) and question.safeguards.attacks_first
+    return question.is_searchable(entry) and question.safeguards.are_rules_edited
 
 
 def precede_long_search(question: Question, entry: Property) -> bool:
@@ -30,7 +30,7 @@ def precede_long_search(question: Question, entry: Property) -> bool:
     if (
         not question.is_searchable(entry)
         or question.named_engine
-        or question.safeguards.attacks_first
+        or question.safeguards.are_rules_edited
     ):
         return False
     effort = Effort(question)

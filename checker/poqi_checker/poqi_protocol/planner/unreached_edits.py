@@ -11,46 +11,50 @@ tracer.
 """
 
 from collections.abc import Hashable, Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import cache
-from itertools import groupby, islice
+from itertools import chain, groupby, islice
 from operator import itemgetter
 from random import Random
+from traceback import walk_tb
 
-from poqi_checker.budget import Budget, ExhaustedError, bounded_by
+from poqi_checker.budget import Budget, ExhaustedError, Resource, bounded_by
+from poqi_checker.instance import Instance, is_renaming
 from poqi_checker.poqi_protocol.adversary.player import (
-    Result,
+    RuleRaisesError,
     Watcher,
     checked_step,
     watching_steps,
 )
 from poqi_checker.poqi_protocol.adversary.simulation import run_of
-from poqi_checker.poqi_protocol.all_nodes.node_events import SharedRules
-from poqi_checker.poqi_protocol.plain_search_in_rounds.engine import PlainSearchEngine
-from poqi_checker.poqi_protocol.plain_search_in_rounds.search import PlainSearchInRounds
-from poqi_checker.poqi_protocol.planner.cross_check import (
-    blaming_rules,
-    in_rounds,
-    list_cases,
-    within_limits,
+from poqi_checker.poqi_protocol.all_nodes.remembered_rules import RememberedRules
+from poqi_checker.poqi_protocol.plain_search_in_rounds.engine import (
+    PlainSearchEngine,
 )
+from poqi_checker.poqi_protocol.plain_search_in_rounds.search import PlainSearchInRounds
 from poqi_checker.poqi_protocol.planner.directed import draw_cases
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.searches import with_true_symmetry
 from poqi_checker.poqi_protocol.results.cache import note_result, recall_result
-from poqi_checker.poqi_protocol.results.cross_checks import SearchedCases
-from poqi_checker.poqi_protocol.results.unreached_lines import UnreachedLines, watch_edited_lines
+from poqi_checker.poqi_protocol.results.unreached_lines import (
+    SearchedCases,
+    UnreachedLines,
+    watch_edited_lines,
+)
+from poqi_checker.poqi_protocol.stand_ins.step_memory import StepMemory, Transition
 from poqi_checker.question import MOST_INSTANCES, Question
 from poqi_common.edited_lines import LineWatch
 from poqi_common.garbage import collector_paused
+from poqi_common.resources import occupied_kibibytes
 from poqi_core.config import Config
 from poqi_core.history import Facet
 from poqi_core.messages.events import Event, Received, Sample
 from poqi_core.node.state import NodeState, awaited_sample
 from poqi_core.protocols.running_timers import duration, running_timers
 from poqi_core.runs.run import Run
+from poqi_core.step import step
 
 WORK = 1_000_000
 """The work of the plain search; with four nodes and one sample, enough for a few cases."""
@@ -64,7 +68,7 @@ def find_unreached_lines(answer: PartialAnswer, question: Question) -> Unreached
     Raises:
         RuleError: an edited rule raises an exception, or is not deterministic.
     """
-    if not question.safeguards.tests_holds:
+    if not question.safeguards.are_rules_edited:
         return None
     watch = watch_edited_lines(question.readings.agree_on)
     taken = {index for result in answer.found.results for index in result.taken_lines}
@@ -77,7 +81,7 @@ def find_unreached_lines(answer: PartialAnswer, question: Question) -> Unreached
         lines = tuple(edited[place] for place in places)
         return UnreachedLines(lines, played, searched and SearchedCases(*searched))
     runs = _TracedRuns(question, watch)
-    with within_limits(answer, "looking for edited lines that no run reaches") as budget:
+    with _within_limits(answer, "looking for edited lines that no run reaches") as budget:
         runs.play(budget)
     if not (lines := watch.list_unreached()):
         return None
@@ -119,7 +123,7 @@ class _TracedRuns:
         is_wanted = self._watch.has_unreached and budget.exhausted is None
         if self._question.abstract or not (is_wanted and _has_runs_in_rounds(self._question)):
             return
-        rounds = with_true_symmetry(in_rounds(self._question))
+        rounds = with_true_symmetry(_in_rounds(self._question))
         if rounds.instances_count <= MOST_INSTANCES:
             with collector_paused(), budget.turn(budget.work.done + WORK):
                 self._search(rounds, budget)
@@ -138,11 +142,11 @@ class _TracedRuns:
                 return
 
     def _search(self, question: Question, budget: Budget) -> None:
-        engine = PlainSearchEngine(lambda run: _WatchedRules(run, self._note))
+        engine = PlainSearchEngine(lambda run: RememberedRules(run, _WatchedSteps(run, self._note)))
         self.searched = SearchedCases(question.samples, 0, question.instances_count)
-        for case in list_cases(question):
-            search = engine.build_search(case, Facet(0))
-            with suppress(ExhaustedError), bounded_by(budget), blaming_rules():
+        for case in _list_cases(question):
+            search = engine.build_search(replace(case, may_go_back=True), Facet(0))
+            with suppress(ExhaustedError), bounded_by(budget), _blaming_rules():
                 for _ in search.explore(budget):
                     pass
                 self.searched = self.searched._replace(finished=self.searched.finished + 1)
@@ -172,20 +176,20 @@ class _TracedRuns:
         self._new.clear()
 
 
-class _WatchedRules(SharedRules):
-    """The rules of a round, which report each message or sample that a search tries.
+class _WatchedSteps(StepMemory):
+    """The steps of a search, which report each message or sample that takes a new way.
 
     A search also asks what a timer would do, long before it can expire.
     """
 
     def __init__(self, run: Run, watcher: Watcher) -> None:
-        super().__init__(run)
-        self._watcher = watcher
+        super().__init__(run.config)
+        self._run, self._watcher = run, watcher
 
-    def step(self, before: NodeState, event: Event) -> Result:
-        if isinstance(event, Received | Sample) and self._run.is_within_limits(before):
-            self._watcher(self._run.config, before, event)
-        return super().step(before, event)
+    def _learn(self, state: NodeState, event: Event) -> Transition:
+        if isinstance(event, Received | Sample) and self._run.is_within_limits(state):
+            self._watcher(self._config, state, event)
+        return super()._learn(state, event)
 
 
 def _list_expired_timers(search: PlainSearchInRounds) -> Iterator[tuple[NodeState, Event]]:
@@ -194,3 +198,48 @@ def _list_expired_timers(search: PlainSearchInRounds) -> Iterator[tuple[NodeStat
         for event in map(rules.events.values.__getitem__, here.due | here.uncertain):
             if not isinstance(event, Received | Sample) and rules.is_within_limits(here.state):
                 yield rules.states.values[here.state], event
+
+
+def _in_rounds(question: Question) -> Question:
+    """Return ``question`` in reliable rounds, which the plain search can take."""
+    return replace(question, network="rounds", losses=0, partition=None, engine="auto", abstract=())
+
+
+def _list_cases(question: Question) -> Iterator[Instance]:
+    """Yield the cases so that the first ones have all predictions, and then each faulty node.
+
+    Those that only rename the labels of another come last, as most rules treat them alike.
+    """
+    first, *others = (replace(question, byzantine=one).instances() for one in question.placements)
+    renamed = []
+    for case in chain(first, map(next, others), *others):
+        if is_renaming(case.predicted):
+            renamed.append(case)
+        else:
+            yield case
+    yield from renamed
+
+
+@contextmanager
+def _within_limits(answer: PartialAnswer, activity: str) -> Iterator[Budget]:
+    """Give the block a budget with the limits that are left.  Ctrl-C only stops that budget."""
+    with answer.working_on(activity), bounded_by(None):
+        budget, limits = answer.budget, answer.limits_left()
+        budget.states, budget.memory = limits.states, occupied_kibibytes
+        budget.kibibytes = limits.mebibytes and limits.mebibytes * 1024
+        budget.stop(Resource.CTRL_C if answer.is_interrupted else None)
+        try:
+            yield budget
+        except KeyboardInterrupt:
+            budget.stop(Resource.CTRL_C)
+
+
+@contextmanager
+def _blaming_rules() -> Iterator[None]:
+    """Turn an exception that an edited rule raises in a search into the user's error."""
+    try:
+        yield
+    except Exception as error:
+        if all(frame.f_code is not step.__code__ for frame, _ in walk_tb(error.__traceback__)):
+            raise
+        raise RuleRaisesError.of(error) from error

@@ -21,13 +21,13 @@ def is_vacuous(question: Question, entry: Property) -> bool:
     if not config.uses_evidence or question.named_engine is not None:
         return False
     if by_partition(question, entry) is not None:
-        return not question.safeguards.proves_again
+        return not question.safeguards.are_rules_edited
     vacuity = by_protocol(config, question.samples, entry)
     if vacuity is None:
         return False
     # That a node finishes its one sample only once is known where the proof applies.
     is_known = not vacuity.needs_samples or obstacle_to_agreement(question) is None
-    return is_known and not question.safeguards.proves_again
+    return is_known and not question.safeguards.are_rules_edited
 
 
 def by_vacuity(answer: PartialAnswer, question: Question) -> None:

@@ -3,7 +3,6 @@
 from typing import NamedTuple
 
 from poqi_checker.budget import Resource
-from poqi_checker.poqi_protocol.results.cross_checks import SearchedCases
 from poqi_common.core_edits import is_run_by
 from poqi_common.edited_lines import LineWatch, SourceLine
 
@@ -24,6 +23,14 @@ def watch_edited_lines(agree_on: str) -> LineWatch:
     return LineWatch(
         lambda file: is_run_by(file, agree_on) and not file.startswith(_AROUND_THE_NODES)
     )
+
+
+class SearchedCases(NamedTuple):
+    """Of all ``cases`` with so many ``samples``, those that were searched to their end."""
+
+    samples: int
+    finished: int
+    cases: int
 
 
 class UnreachedLines(NamedTuple):

@@ -26,6 +26,8 @@ def obstacle_to_separate_views(question: Setting, entry: Property) -> str | None
     """Say why the search by views does not check ``entry``; None if it does."""
     if question.engine not in ("auto", VIEWS):
         return question.named_engine
+    if question.engine == "auto" and question.safeguards.are_rules_edited:
+        return "its premises are only tested, so edited rules get it only on request"
     return (
         obstacle_in_options(question)
         or obstacle_in_property(question, entry)
@@ -42,7 +44,7 @@ def obstacle_in_rules(config: Config, safeguards: Safeguards) -> str | None:
         # An automaton stands for every view, but is derived from the timers of the first.
         timer = name_edited_timer(config)
         return CausedByRules(f"with these rules, a single view has no place for {timer}")
-    if safeguards.tries_everything and not notes_what_it_answers(config):
+    if safeguards.are_rules_edited and not notes_what_it_answers(config):
         return CausedByRules(f"with these rules, {ONLY_ANSWERS}")
     if not ignores_impostors(config):
         return CausedByRules("these rules heed messages from nodes that may not send them")
@@ -50,7 +52,7 @@ def obstacle_in_rules(config: Config, safeguards: Safeguards) -> str | None:
         return CausedByRules(f"with these rules, {describe_read(place)}")
     if not refuses_non_labels(config, safeguards):
         return CausedByRules("these rules accept an abstention or None in place of a label")
-    if safeguards.tries_everything and (line := find_steering_reward()) is not None:
+    if safeguards.are_rules_edited and (line := find_steering_reward()) is not None:
         return CausedByRules(f"with these rules, rewards may steer a node within a view ({line})")
     if not (compares_labels(config) and views_are_independent(config)):
         return CausedByRules("these rules do not treat all labels, nodes or views alike")

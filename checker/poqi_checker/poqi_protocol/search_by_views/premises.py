@@ -81,7 +81,7 @@ def meets_premises(config: Config) -> bool:
 @lru_cache
 def broken_premise(config: Config) -> str | None:
     """Return what the code does that the search by views rules out; None if nothing."""
-    fields = list_open_fields(config) if Safeguards.of(config).watches_steps else {}
+    fields = list_open_fields(config) if Safeguards.of(config).are_rules_edited else {}
     watched = [field.watched() for field in fields.values()]
     try:
         with watching_fields(watched):

@@ -28,7 +28,7 @@ _PROMISES = "validity", "evidence-agreement", "termination"
 def searches_broadcast(question: Question) -> bool:
     """Return whether ``question`` is about an edited broadcast that is small enough to search."""
     is_small = question.config.has_broadcast and question.nodes <= _MOST_NODES
-    return is_small and question.safeguards.proves_again
+    return is_small and question.safeguards.are_rules_edited
 
 
 def broadcast_holds(question: Question, budget: Budget) -> bool:

@@ -43,7 +43,7 @@ def holding_by_counts(
     """
     config = question.config
     built_in = {entry.for_protocol(config) for entry in EVERY_PROPERTY}
-    if question.samples > 1 or question.safeguards.proves_again:
+    if question.samples > 1 or question.safeguards.are_rules_edited:
         # A user's property may read the rewards, or count on a tie that no real run breaks so.
         # It also needs a symmetry of the nodes, whose test is not trusted for edited rules.
         properties = [entry for entry in properties if entry in built_in]

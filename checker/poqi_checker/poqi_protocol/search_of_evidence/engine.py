@@ -154,7 +154,7 @@ class EvidenceEngine:
 def _with_nodes_sorted(instance: Instance) -> Instance:
     """Renumber the nodes in the order of their predictions, if that cannot change an outcome."""
     # The test of that symmetry misses rare rewards, so only the shipped rules may rely on it.
-    if instance.chosen_evidence is not None or instance.safeguards.proves_again:
+    if instance.chosen_evidence is not None or instance.safeguards.are_rules_edited:
         return instance
     if not ignores_order_of_nodes(instance.config):
         return instance
@@ -223,7 +223,7 @@ def judge_all_evidence(
         }
     except UnusableOutcomeError:
         return {entry.name: Status.UNUSABLE_OUTCOME for entry in properties}
-    for entry in properties if instance.safeguards.proves_again else ():
+    for entry in properties if instance.safeguards.are_rules_edited else ():
         if entry.name in violations and not question.assumes_timely(entry):
             state, planned = initial(instance.config, instance.honest[0], instance.start_view), []
             for sample, outcome in enumerate(violations[entry.name]):
@@ -247,7 +247,7 @@ def usable_outcome(
         UnusableOutcomeError: it raises, has other types, or lacks a reward that steps may read.
     """
     config, safeguards = instance.config, instance.safeguards
-    if not safeguards.proves_again:
+    if not safeguards.are_rules_edited:
         return compute_outcome(config, state.view, state.rewards, sample, evidence)
     try:
         outcome = compute_outcome(config, state.view, state.rewards, sample, evidence)
@@ -281,7 +281,9 @@ def holding_for_outcomes(
     start = initial(instance.config, instance.honest[0], instance.start_view)
     reached: _Reached = {(start, Record()): ()}
     # An edited outcome must be usable even if no property reads it.
-    is_needed = left or (instance.safeguards.proves_again and has_edited_outcome(instance.config))
+    is_needed = left or (
+        instance.safeguards.are_rules_edited and has_edited_outcome(instance.config)
+    )
     for sample in range(len(instance.predicted) if is_needed else 0):
         following: _Reached = {}
         for (state, record), earlier in reached.items():

@@ -1,4 +1,4 @@
-"""Watch the code that runs on the stand-ins of an abstraction, for what they cannot notice.
+"""Watch the code that runs on stand-ins, for what they cannot notice.
 
 A stand-in notices each use that goes through a method.  ``is``, ``type()`` and ``id()`` do not, and
 a rule could catch a refusal.  So each function is scanned for these when it is first called, in
@@ -53,7 +53,7 @@ _UNRESOLVED = object()
 
 
 class UnsupportedError(BaseException):
-    """The abstraction cannot follow the rules.  It is no ``Exception``, so that no rule catches it.
+    """A stand-in cannot follow the rules.  This is no ``Exception``, so that no rule catches it.
 
     Attributes:
         status: what that makes of the properties.
