@@ -13,8 +13,6 @@ from poqi_core.runs.faults_and_networks import SILENCE, Fault
 
 MOST_NODES_OF_TERMINATION = 10
 """The largest N at which the code of ``hardened`` is proved to decide."""
-MOST_SAMPLES_OF_TERMINATION = 8
-"""The most samples of that proof, in which nodes keep the decision proof of each sample."""
 _MOST_NODES_WITH_ANY_F = 7
 """With more nodes, a size with N > 3f stands in for parts of the proof."""
 
@@ -30,9 +28,6 @@ class ProofSetting(Protocol):
 
     @property
     def named_engine(self) -> str | None: ...  # noqa: D102
-
-    @property
-    def samples(self) -> int: ...  # noqa: D102
 
     @property
     def ballots(self) -> int | None: ...  # noqa: D102
@@ -99,8 +94,6 @@ def obstacle_to_termination(question: ProofSetting) -> str | None:
         return obstacle
     if not 2 <= question.config.nodes <= MOST_NODES_OF_TERMINATION:
         return f"the code's duties are proved for 2 to {MOST_NODES_OF_TERMINATION} nodes"
-    if question.samples > MOST_SAMPLES_OF_TERMINATION:
-        return f"the code's duties are proved for up to {MOST_SAMPLES_OF_TERMINATION} samples"
     if not question.config.orders_labels:
         return CausedByRules("the outcome of outcome=vote has no proof")
     return None

@@ -187,7 +187,8 @@ class ClusterDescription(Struct, frozen=True, rename={"identity": "id", "members
         """The settings of the protocol for this cluster."""
         outcome = (self.outcome or "vote") if self.decimals is UNSET else "median"
         readings = replace(HARDENED, outcome=outcome)
-        return Config(len(self.members), self.faults, readings, keep_early=True)
+        # A node catches up from its peers' stored decisions, so the core keeps no proofs.
+        return Config(len(self.members), self.faults, readings, keep_early=True, proofs=0)
 
     @property
     def hosts(self) -> set[str]:

@@ -80,7 +80,8 @@ class MembersChange:
         known = tuple(None if node in keys else label for node, label in enumerate(pattern))
         ballots = self.ballots[epoch]
         readings = HARDENED if ballots > 1 else replace(HARDENED, timeout="none")
-        config = Config(len(pattern), self.faults[epoch], readings, samples=2)
+        nodes, faults = len(pattern), self.faults[epoch]
+        config = Config(nodes, faults, readings, samples=2, keep_early=False, proofs=0)
         return Instance(config, (known,) * 2, len(pattern), 0, ballots, 2)
 
 

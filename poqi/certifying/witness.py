@@ -140,7 +140,8 @@ class Witnesses:
             QuestionError: there are too many models, or no attacks on this profile.
         """
         outputs = scenario.outputs
-        self._config = Config(outputs.nodes, scenario.faults, profile_named(profile))
+        readings = profile_named(profile)
+        self._config = Config(outputs.nodes, scenario.faults, readings, keep_early=False, proofs=0)
         if outputs.nodes > MOST_SEARCHED_NODES:
             raise QuestionError(f"a witness takes at most {MOST_SEARCHED_NODES} models")
         if self._config.has_broadcast:

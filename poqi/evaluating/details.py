@@ -5,7 +5,7 @@ from collections.abc import Callable, Mapping
 from poqi.evaluating.fields import messages_by_kind, rewards_by_node
 from poqi_common.fitted_tables import fitted_table
 from poqi_common.terminal import fitted
-from poqi_ensembles.findings.findings import VoteFindings
+from poqi_ensembles.findings.findings import VoteFindings, is_on_one_machine
 from poqi_ensembles.findings.table import name_with_role, table_of_differences
 from poqi_runner.voting.baselines import WEIGHTS
 from poqi_runner.voting.rules import Rules
@@ -24,9 +24,7 @@ def list_details(vote: VoteFindings, rules: Rules, seconds: float) -> dict[str, 
     if versions := vote.versions:
         details["each model's version"] = lambda: _format_versions(versions)
     details["each model's mistakes"] = lambda: table_of_differences(vote)
-    # No nodes could run a vote with weights or gold labels, or that of a crowd.
-    has_nodes = not vote.is_crowd and rules.weights is None and rules.known is None
-    if vote.run is not None or has_nodes:
+    if not is_on_one_machine(vote):
         details["rewards"] = lambda: _describe_rewards(vote)
         details["messages"] = lambda: _describe_messages(vote, rules)
     details["times"] = lambda: _describe_times(vote, seconds)

@@ -5,8 +5,6 @@ from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from typing import NamedTuple
 
-import numpy as np
-
 import poqi_traces
 from poqi.evaluating.voters import Voters
 from poqi_common.arguments import spell_argument, spell_either
@@ -17,17 +15,14 @@ from poqi_core.messages.prediction import ABSTAINS, Label, label_or_batch_of, la
 from poqi_core.properties import property_named
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Names, Run
-from poqi_ensembles.agreement.vote import create_simulation, mixes_samples, vote_on
-from poqi_ensembles.kinds.classes.evaluation import needs_no_messages
+from poqi_ensembles.agreement.vote import create_simulation, mixes_samples
+from poqi_ensembles.kinds.classes.evaluation import name_what_nodes_lack, needs_no_messages
 from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_runner.simulation.crashes import are_too_few_running
 from poqi_runner.simulation.excerpt import SampleRun, cut_from_count, cut_from_simulation
-from poqi_runner.voting.crowd import is_crowd
-from poqi_runner.voting.decisions import UNDECIDED
 from poqi_runner.voting.edited_vote import MOST_NODES
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import find_unanswered
-from poqi_runner.voting.weights import summable
 from poqi_traces import Breach, Trace
 from poqi_traces.itf.file import LARGEST_FILE, is_too_large, write_readable
 from poqi_traces.poqi_run import PoqiRun
@@ -44,7 +39,7 @@ _RENUMBERED = (
 
 
 class CountedTie(NamedTuple):
-    """A tie that the count has broken with scores, which nodes do not sign.
+    """A tie that scores have broken; only the pickled explanations of earlier releases have one.
 
     Attributes:
         label: the label of the evaluation.
@@ -135,8 +130,8 @@ class EvaluatedSample:
         """
         if self.decisions != _decisions(self.steps, self.run, self.number):
             raise CommandError(
-                "no run of the protocol has this label, as nodes sign no scores"
-                + spell_either(command="; leave out --trace", call=", so there is none to save")
+                "no run of the protocol has this label, as nodes sign no scores, so there is none "
+                "to save"
             )
         ongoing, breach = self.ending
         run = replace(self.run, deliveries=self.run.deliveries[: ongoing.length])
@@ -231,7 +226,7 @@ def check_that_protocol_runs(voters: Voters, rules: Rules, *, has_known: bool = 
     elif has_known or rules.weights is not None:
         option = spell_argument("known" if has_known else "weights")
         why = f"{option} counts votes without one"
-    elif rules.faults is None and answers and answers.may_be_crowd and is_crowd(answers.votes):
+    elif answers and name_what_nodes_lack(answers, rules):
         why = "the votes of a crowd are counted without one"
     elif nodes > MOST_NODES and needs_no_messages(rules, nodes):
         why = f"the votes of more than {MOST_NODES} models are counted without one"
@@ -258,12 +253,10 @@ def evaluate_sample(
     Raises:
         ValueError: the rules do not fit the models.
     """
-    nodes, tie, caveat = len(reading.sources), None, ""
+    nodes, caveat = len(reading.sources), ""
     rules.check(nodes)
     if needs_no_messages(rules, nodes):
-        label = int(vote_on(reading.answers, rules).labels[sample])
         found = cut_from_count(rules.config(nodes), reading.answers.labels, sample)
-        tie = _tie_of_count(reading, sample, label, reading.answers.labels[:, sample].tolist())
     else:
         found, caveat = _simulated(reading, rules, sample, progress)
     known = reading.answers.classes or classes
@@ -286,7 +279,7 @@ def evaluate_sample(
     first_given_up = sample_name(found.interventions[0]) if found.interventions else ""
     truth = None if true < 0 else class_name(true)
     is_unanswered = sample in find_unanswered(reading.answers.votes)
-    return EvaluatedSample(sample, found, rules, truth, tie, caveat, first_given_up, is_unanswered)
+    return EvaluatedSample(sample, found, rules, truth, None, caveat, first_given_up, is_unanswered)
 
 
 def _simulated(
@@ -306,21 +299,6 @@ def _simulated(
         _decisions(_replayed(one.run).executed_steps, one.run, sample) for one in (found, exact)
     )
     return (found, "") if own == theirs else (exact, _RENUMBERED)
-
-
-def _tie_of_count(
-    reading: LoadedAnswers, sample: int, label: Label, votes: Sequence[Label]
-) -> CountedTie | None:
-    """Return how scores have broken the tie that ``label`` has won; None if they have not."""
-    if reading.answers.scores is None or label == UNDECIDED:
-        return None
-    own = reading.answers.scores(slice(sample, sample + 1)).astype(np.float64)
-    sums = summable(own).sum(axis=0)[0] / summable(np.ones(1))
-    rivals = (
-        one for one in sorted({*votes} - {ABSTAINS}) if votes.count(one) == votes.count(label)
-    )
-    scores = {one: float(sums[one]) for one in rivals}
-    return CountedTie(label, scores) if len({*scores.values()}) > 1 else None
 
 
 def _labels_in(found: SampleRun) -> Iterator[Label]:

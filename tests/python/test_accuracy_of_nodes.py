@@ -1,11 +1,13 @@
 """Wherever a profile's accuracy is shown, that of its nodes is: the one of ``simulate=True``."""
 
+from dataclasses import replace
 from html import unescape
 
 import numpy as np
 import pytest
 
 import poqi
+from poqi.main import main
 from tests.soaking import scaled
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
@@ -50,40 +52,95 @@ def test_an_experiment_has_the_samples_of_a_simulation(seed):
 
 @pytest.mark.slow_after_first
 @pytest.mark.parametrize("seed", SEEDS)
-@pytest.mark.parametrize("weights", [None, "learned"])
-def test_an_evaluation_has_the_figures_of_a_simulation_too(seed, weights):
+def test_an_evaluation_has_the_labels_and_figures_of_a_simulation(seed):
     scores, truth = draw_ties(seed)
     profile = ("hardened", "synchronous")[seed % 2]
-    counted = poqi.evaluate(scores, truth, profile=profile, weights=weights)
-    nodes = poqi.evaluate(scores, truth, profile=profile, simulate=True)
-    assert counted.accuracy["poqi_at_nodes"] == nodes.accuracy["poqi"]
-    assert nodes.accuracy["poqi_at_nodes"] == nodes.accuracy["poqi"]
-    test = counted.vote.accuracy.at_nodes.against_majority
-    assert test == pytest.approx(nodes.vote.accuracy.against_majority)
-    differs = (counted.vote.labels == truth) != (nodes.vote.labels == truth)
-    assert ("at its nodes" in str(counted)) == differs.any()
+    counted, nodes, weighted = (
+        poqi.evaluate(scores, truth, profile=profile, **more)
+        for more in ({}, {"simulate": True}, {"weights": "learned"})
+    )
+    assert counted.vote.labels.tolist() == nodes.vote.labels.tolist()
+    assert counted.vote.decided_by == nodes.vote.decided_by
+    assert counted.to_frame().poqi.equals(nodes.to_frame().poqi)
+    assert counted.accuracy == nodes.accuracy
+    for result in counted, nodes, weighted:
+        assert result.accuracy["poqi_at_nodes"] == nodes.accuracy["poqi"]
+        test = result.vote.accuracy.at_nodes.against_majority
+        assert test == pytest.approx(nodes.vote.accuracy.against_majority)
+
+
+def test_scores_break_a_tie_in_agree_but_not_in_an_evaluation():
+    scores, truth = ties_that_scores_win()
+    assert poqi.agree(scores).labels.tolist() == truth.tolist()
+    for known_truth in None, truth:
+        result = poqi.evaluate(scores, known_truth, profile="hardened")
+        assert result.vote.labels.tolist() == [0, 0, 0, 0]
+    assert result.accuracy["poqi"] == 0.25
+    for shown in str(result), unescape(result._repr_html_()):
+        assert "profile hardened" in shown
+        assert "not the protocol" not in shown
+        assert shown.count("neither is better") == 1
+        assert "lead may be chance" not in shown
+
+
+def crowd():
+    """Two of twelve voters answer each sample, and the sure one is right."""
+    truth = {f"s{sample}": sample % 2 for sample in range(12)}
+    answers = {f"v{voter}": {} for voter in range(12)}
+    for voter, (sample, true) in enumerate(truth.items()):
+        answers[f"v{voter}"][sample] = [1.0 - true, float(true)]
+        answers[f"v{(voter + 1) % 12}"][sample] = [0.6, 0.4]
+    return answers, truth
 
 
 @pytest.mark.parametrize(
-    ("options", "lacking", "reason", "shares"),
+    ("answers", "options", "at_nodes"),
     [
-        ({}, "scores", "cannot break ties by scores", (1, 0.25)),
-        ({"weights": [1, 1, 0.1, 0.1]}, "weights", "have no weights", (1, 0.25)),
-        ({"known": {0: 0}}, "known labels", "have no known labels", (1, 0)),
+        (ties_that_scores_win, {"weights": [1, 1, 0.1, 0.1]}, 0.25),
+        (ties_that_scores_win, {"known": {0: 0}}, 0),
+        (crowd, {}, 11 / 12),
     ],
 )
-def test_text_and_page_show_the_nodes_and_say_what_they_lack(options, lacking, reason, shares):
-    result = poqi.evaluate(*ties_that_scores_win(), profile="hardened", **options)
-    assert (result.accuracy["poqi"], result.accuracy["poqi_at_nodes"]) == shares
-    text, page = " ".join(str(result).split()), unescape(result._repr_html_())
-    assert f"100.00 at its nodes {100 * shares[1]:.2f} they {reason}" in text
-    assert f"PoQI's nodes {reason}." in page
-    assert "at PoQI's nodes" in page
-    for shown in text, page:
-        assert (
-            "At its nodes, PoQI is ahead on 0 samples, majority on 0. So neither is better "
-            f"(p = 1.000). With {lacking}, PoQI's lead may be chance (p = 0.250)."
-        ) in shown
+def test_a_count_that_no_nodes_could_run_is_not_called_the_protocol(answers, options, at_nodes):
+    answers, truth = answers()
+    result = poqi.evaluate(answers, truth, profile="hardened", **options)
+    assert result.vote.labels.tolist() == poqi.agree(answers, **options).labels.tolist()
+    assert (result.accuracy["poqi"], result.accuracy["poqi_at_nodes"]) == (1, at_nodes)
+    ahead = result.vote.accuracy.against_majority.poqi_ahead
+    for shown in str(result), unescape(result._repr_html_()):
+        shown = " ".join(shown.split())
+        assert "a vote on one machine, and not the protocol" in shown
+        assert "hardened" not in shown
+        assert shown.count("is ahead on") == shown.count(f"is ahead on {ahead} samples") == 1
+    assert "PoQI" not in str(result)
+
+
+@pytest.mark.slow_after_first
+@pytest.mark.parametrize(
+    ("voters", "options", "is_protocol"),
+    [
+        (12, "number=value --kind numbers", False),
+        (2, "number=value --kind numbers", True),
+        (2, "tags=value --kind multilabel --weights 2,1", False),
+        (2, "tags=value --kind multilabel", True),
+    ],
+)
+def test_neither_is_such_a_count_of_other_answers(voters, options, is_protocol, tmp_path, capsys):
+    rows = [f"s{one},v{(one + more) % voters},{one % 3}" for one in range(12) for more in (0, 1)]
+    (file := tmp_path / "answers.csv").write_text("\n".join(["task,worker,value", *rows]))
+    schema = f"--schema sample=task model=worker {options}".split()
+    assert main(["evaluate", "--outputs", str(file), *schema]) == 0
+    shown = " ".join(capsys.readouterr().out.split())
+    assert ("profile hardened" in shown, "not the protocol" not in shown) == (is_protocol,) * 2
+
+
+def test_a_stored_evaluation_explains_no_run_with_another_label():
+    scores, truth = ties_that_scores_win()
+    result = poqi.evaluate(scores, truth, profile="hardened")
+    stored = replace(result, vote=replace(result.vote, labels=truth))  # As scores break the ties.
+    assert str(stored.explain(0)) == str(result.explain(0))
+    with pytest.raises(ValueError, match="evaluate the answers again"):
+        stored.explain(1)
 
 
 @pytest.mark.slow

@@ -70,11 +70,10 @@ def test_json_counts_the_rows_of_the_table_of_samples(capsys):
     frame = poqi.evaluate(profile="hardened", samples=2000).to_frame()
     ours, theirs = frame.poqi.eq(frame.truth), frame.majority.eq(frame.truth)
     assert found["poqi_ahead"] == (ours & ~theirs).sum() == 3
-    assert found["majority_ahead"] == (theirs & ~ours).sum() == 2
+    assert found["majority_ahead"] == (theirs & ~ours).sum() == 3
     assert found["p_value"] == pytest.approx(1)
-    assert found["better"] == "poqi"
-    lead = 2000 * (fields["accuracy"]["poqi_at_nodes"] - fields["accuracy"]["majority"])
-    assert of_nodes["poqi_ahead"] - of_nodes["majority_ahead"] == round(lead)
+    assert found["better"] is None
+    assert of_nodes == found
 
 
 @pytest.mark.slow

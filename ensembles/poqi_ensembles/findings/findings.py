@@ -20,7 +20,7 @@ from poqi_ensembles.findings.suspects import (
 from poqi_ensembles.reading.label_match import LabelMatch
 from poqi_runner.simulation.run import SimulatedRun
 from poqi_runner.votes import KeyColumns, NodeAnswers
-from poqi_runner.voting.accuracy import Accuracy, NodesAccuracy, VoterRecords
+from poqi_runner.voting.accuracy import Accuracy, VoterRecords
 from poqi_runner.voting.certainty import Certainty, Evidence, certainty_of
 from poqi_runner.voting.decisions import UNDECIDED, Gate
 from poqi_runner.voting.known import KnownSamples
@@ -203,10 +203,11 @@ class VoteFindings:
         """True for samples in which another answer has as many votes as the agreed one.
 
         A tie goes to the answer with the highest sum of probabilities, and then to the one whose
-        models have most often been in the majority in earlier samples.  With
-        ``poqi.agree(..., independent=True)``, earlier samples do not matter.  The last resort is
-        the lowest class.  The order of the models never matters.  In the published protocol, a
-        tie is a conflict sample with such votes, and the rewards decide it.
+        models have most often been in the majority in earlier samples.  The nodes of an evaluation
+        have no probabilities.  With ``poqi.agree(..., independent=True)``, earlier samples do not
+        matter.  The last resort is the lowest class.  The order of the models never matters.  In
+        the published protocol, a tie is a conflict sample with such votes, and the rewards decide
+        it.
         """
         is_tie = self._certainty.is_tie.reshape(self.labels.shape)
         if self.evidence is None:
@@ -327,10 +328,9 @@ def describe_paired_test(findings: VoteFindings) -> list[str]:
     return [] if accuracy is None else accuracy.describe_tests()
 
 
-def find_other_accuracy_of_nodes(findings: VoteFindings) -> NodesAccuracy | None:
-    """Return the accuracy of the nodes, if they are right on other samples than a counted vote."""
-    at_nodes = findings.accuracy.at_nodes if findings.accuracy and has_truth(findings) else None
-    return at_nodes if at_nodes and at_nodes.lacking else None
+def is_on_one_machine(findings: VoteFindings) -> bool:
+    """Return whether this is the evaluation of a vote that no nodes could run."""
+    return findings.accuracy is not None and findings.accuracy.is_on_one_machine
 
 
 def voter_records(findings: VoteFindings) -> VoterRecords:

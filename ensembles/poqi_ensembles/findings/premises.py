@@ -8,6 +8,9 @@ from poqi_common.words import counted
 
 ON_ONE_MACHINE = "That assumes that all votes are counted on one machine."
 
+NOT_THE_PROTOCOL = "a vote on one machine, and not the protocol"
+"""What an evaluation calls a count that no nodes could run, such as one with weights."""
+
 
 def describe_late_votes(faults: int) -> str:
     """Return a clause on what ``hardened`` has to allow for between machines."""

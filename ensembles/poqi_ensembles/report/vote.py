@@ -14,8 +14,8 @@ from poqi_ensembles.findings.findings import (
     VoteFindings,
     count_running,
     describe_paired_test,
-    find_other_accuracy_of_nodes,
     has_truth,
+    is_on_one_machine,
     voter_records,
 )
 from poqi_ensembles.findings.liars import (
@@ -26,7 +26,7 @@ from poqi_ensembles.findings.liars import (
     simulated_liars,
 )
 from poqi_ensembles.findings.picture import models_to_draw, shares_of_equal_answers
-from poqi_ensembles.findings.premises import ON_ONE_MACHINE
+from poqi_ensembles.findings.premises import NOT_THE_PROTOCOL, ON_ONE_MACHINE
 from poqi_ensembles.findings.strays import without_strays
 from poqi_ensembles.findings.table import about_unread, doubts_of, is_mask, rule_of
 from poqi_ensembles.protocol_names import is_as_published, name_protocol, name_published
@@ -249,7 +249,9 @@ def _facts(findings: VoteFindings, dissent: Dissent) -> Iterator[str]:
     yield counted(int(dissent.cast.sum()), vote)
     if findings.unreadable:
         yield f"{counted(findings.unreadable, 'text')} without a clear answer"
-    if findings.protocol:
+    if is_on_one_machine(findings):
+        yield NOT_THE_PROTOCOL
+    elif findings.protocol:
         yield f"profile {name_protocol(findings.protocol, findings.edited_rules)}"
     if findings.evidence is None:
         yield f"decided by {name_published(findings.edited_rules)}"
@@ -340,11 +342,7 @@ def _accuracies(
     # The page of a simulation has this test beside the baselines.
     is_simulated = findings.run and findings.run.settings
     sentences = [] if is_simulated else describe_paired_test(findings)
-    bars.insert(0, agreed)
-    if at_nodes := find_other_accuracy_of_nodes(findings):
-        bars.insert(1, _bar("at PoQI's nodes", at_nodes.share, "agreed"))
-        sentences.insert(0, f"PoQI's nodes {at_nodes.reason}.")
-    return Accuracies("Accuracy", caption, (*bars,), verdict, " ".join(sentences))
+    return Accuracies("Accuracy", caption, (agreed, *bars), verdict, " ".join(sentences))
 
 
 def _bar(name: str, share: float, role: str, coverage: str = "") -> Bar:

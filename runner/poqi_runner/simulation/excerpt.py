@@ -28,6 +28,7 @@ from poqi_core.runs.run import Delivery, Excerpt, Run
 from poqi_runner.simulation.network import NodeCopy, SendingOrder
 from poqi_runner.simulation.plain import PlainExchange, TakenStep
 from poqi_runner.simulation.run import Simulation
+from poqi_runner.simulation.step_cache import forget_proofs
 
 _LEAD = 4
 """How many samples before the wanted one the caches are left, at the first attempt."""
@@ -207,6 +208,8 @@ def _as_run(config: Config, parts: Sequence[_Part], sample: int) -> SampleRun:
         deliveries.append(Delivery(node, event, rounds[node]))
         rounds[node] += isinstance(event, RoundEnded)
     states = parts[0].before
+    if not edited_rules(config.readings.agree_on):  # The caches and the count keep no old proofs.
+        states = tuple(map(forget_proofs, states))
     honest = tuple(state.node for state in states)
     # A run has one kind of fault, so beside a liar, a crashed node is Byzantine.
     has_only_crashes = len(honest) < config.nodes and not parts[0].given.told

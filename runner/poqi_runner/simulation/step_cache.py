@@ -7,6 +7,9 @@ takes every step with blank books, and :mod:`.books` keeps the real ones.
 
 All else being equal, nodes behave the same for sample 705 as for sample 5.  So samples, views and
 labels are numbered from 0 (:class:`Renumbering`).  :mod:`.spot_checks` tests both assumptions.
+
+All simulated nodes begin a sample together, so none asks for the proof of an earlier decision.  The
+cached states lose these proofs between two samples, and then repeat.
 """
 
 from collections.abc import Mapping
@@ -64,7 +67,7 @@ class CachedState:
     """State of a node with blank books, and the known steps from this state.
 
     Attributes:
-        steps: ``id`` of an event -> the step on that event; None if the event has no effect.
+        steps: ``id`` of an event -> the step on that event; None if the node ignores it.
             Events must be interned by :meth:`StepCache.event`.
     """
 
@@ -101,6 +104,8 @@ class CachedStep(NamedTuple):
     after: CachedState
     sent: tuple[SentMessage, ...]
     entry: BookEntry | None
+    has_effect: bool
+    """False for a retransmission, which leaves the state as it is."""
 
 
 class StepCache:
@@ -115,6 +120,7 @@ class StepCache:
         self._waiting: dict[tuple[int, int, int], CachedState] = {}
         self._effects: dict[object, object] = {}
         self._renumbered: dict[tuple[CachedState, int, int], CachedState] = {}
+        self._without_proofs: dict[CachedState, CachedState] = {}
 
     def __len__(self) -> int:
         """Return the number of states in the cache."""
@@ -162,22 +168,30 @@ class StepCache:
             self._renumbered[key] = self.state(lowered)
         return self._renumbered[key]
 
+    def without_proofs(self, cached: CachedState) -> CachedState:
+        """Return ``cached`` as :func:`forget_proofs` leaves it."""
+        if cached not in self._without_proofs:
+            self._without_proofs[cached] = self.state(forget_proofs(cached.state))
+        return self._without_proofs[cached]
+
     def compute(self, cached: CachedState, event: Event) -> CachedStep | None:
         """Let the core take the step from ``cached`` on ``event``, and add it to ``cached.steps``.
 
         Returns:
-            None if the event has no effect.
+            None if the node ignores the event.
         """
         before, taken = cached.state, None
         after, outputs = step(self._config, before, event)
+        sent = [
+            (send.recipients, type(send.message).__name__, self._arrival(after.node, send))
+            for send in outputs
+            if isinstance(send, Send)
+        ]
         if after is not before:
-            sent = [
-                (send.recipients, type(send.message).__name__, self._arrival(after.node, send))
-                for send in outputs
-                if isinstance(send, Send)
-            ]
             entry = self._book_entry(before, event, after, outputs)
-            taken = CachedStep(self.state(after), tuple(sent), entry)
+            taken = CachedStep(self.state(after), tuple(sent), entry, has_effect=True)
+        elif sent:
+            taken = CachedStep(cached, tuple(sent), None, has_effect=False)
         cached.steps[id(event)] = taken
         return taken
 
@@ -216,6 +230,12 @@ class StepCache:
         self._waiting.clear()
         self._effects.clear()
         self._renumbered.clear()
+        self._without_proofs.clear()
+
+
+def forget_proofs(state: NodeState) -> NodeState:
+    """Return ``state`` without what it keeps for peers that have missed a decision."""
+    return state._replace(proofs=(), answered=())
 
 
 def _books(state: NodeState) -> tuple[object, ...]:

@@ -47,9 +47,9 @@ class MajorityComparison(NamedTuple):
             return None
         return "poqi" if self.poqi_ahead > self.majority_ahead else "majority"
 
-    def describe_verdict(self, better: str | None) -> str:
+    def describe_verdict(self, better: str | None, own_name: str = "PoQI") -> str:
         """Say whether the lead of the method ``better`` can be chance, within a sentence."""
-        name = "PoQI" if better == "poqi" else better
+        name = own_name if better == "poqi" else better
         verdict = f"{name} is better: beyond chance"
         if better is None:
             verdict = "neither is better"
@@ -63,20 +63,13 @@ class NodesAccuracy(NamedTuple):
 
     Attributes:
         against_majority: the test of these samples against those of the majority vote.
-        lacking: what a counted vote has used and nodes do not have, such as ``weights``; "" unless
-            it changes which samples are right.
+        lacking: what the evaluated vote has used and nodes do not have, such as ``weights``; "" if
+            its labels are those of the nodes.
     """
 
     share: float
     against_majority: MajorityComparison
     lacking: str = ""
-
-    @property
-    def reason(self) -> str:
-        """Why the nodes differ from the counted vote, as what follows the word "nodes"."""
-        return (
-            "cannot break ties by scores" if self.lacking == "scores" else f"have no {self.lacking}"
-        )
 
 
 class Accuracy(NamedTuple):
@@ -112,22 +105,27 @@ class Accuracy(NamedTuple):
             return None
         return "poqi" if lead > 0 else "majority"
 
+    @property
+    def is_on_one_machine(self) -> bool:
+        """True if ``poqi`` stands for a vote that no nodes could run, and not for the protocol."""
+        return self.at_nodes is not None and bool(self.at_nodes.lacking)
+
     def describe_tests(self) -> list[str]:
-        """Return lines on the tests against the majority; that of ``at_nodes`` comes first."""
+        """Return lines on the tests against the majority; that of all nodes comes first."""
         if self.against_majority is None:
             return []
         of_sum = self.against_majority.describe_verdict(self.better_method)
         if self.at_nodes is None:
             return [f"Summed over single nodes, {of_sum}."]
-        _, test, lacking = self.at_nodes
-        lead, second = "", []
-        if lacking:
-            lead, second = "At its nodes, ", [f"With {lacking}, {of_sum}."]
+        test, name, subject, second = self.at_nodes.against_majority, "PoQI", "PoQI", []
+        if self.is_on_one_machine:
+            test, name, subject = self.against_majority, "this vote", "This vote"
         elif any(map(self._has_single_nodes_right, ("poqi", "majority"))):
-            lead, second = "Every honest node right: ", [f"Summed over single nodes, {of_sum}."]
-        ahead, verdict = counted(test.poqi_ahead, "sample"), test.describe_verdict(test.leader)
-        counts = f"{lead}PoQI is ahead on {ahead}, majority on {test.majority_ahead:,}."
-        return [counts, f"So {verdict}.", *second]
+            subject = "Every honest node right: PoQI"
+            second = [f"Summed over single nodes, {of_sum}."]
+        ahead = counted(test.poqi_ahead, "sample")
+        counts = f"{subject} is ahead on {ahead}, majority on {test.majority_ahead:,}."
+        return [counts, f"So {test.describe_verdict(test.leader, name)}.", *second]
 
     def _has_single_nodes_right(self, method: str) -> bool:
         """Return whether some honest node is right by ``method`` where another is not."""
@@ -135,7 +133,7 @@ class Accuracy(NamedTuple):
 
 
 class LabelsOfNodes(NamedTuple):
-    """What nodes decide, in place of a counted vote that uses what they are ``lacking``."""
+    """What nodes decide, in place of a vote on one machine that uses what they are ``lacking``."""
 
     labels: Integers
     lacking: str
@@ -210,7 +208,7 @@ def accuracy_of(
     """Compare the labels that the ``honest`` nodes have ``decided`` with the ``wanted`` ones.
 
     ``decided`` has the shape (methods, honest nodes, samples), with one node if all decide alike.
-    ``by_nodes`` is for a counted vote that has used more than nodes have.
+    ``by_nodes`` is for a vote on one machine.
     """
 
     def shares(flags: NDArray[np.bool_]) -> Shares:
@@ -222,8 +220,7 @@ def accuracy_of(
     poqi, majority = (is_right[METHODS.index(name)] for name in ("poqi", "majority"))
     at_nodes, lacking = poqi.all(axis=0), ""
     if by_nodes is not None:
-        at_nodes = (by_nodes.labels == wanted)[wanted != ABSTAINS]
-        lacking = "" if np.array_equal(at_nodes, poqi[0]) else by_nodes.lacking
+        at_nodes, lacking = (by_nodes.labels == wanted)[wanted != ABSTAINS], by_nodes.lacking
     test = MajorityComparison.of(at_nodes.astype(np.int64), majority.all(axis=0).astype(np.int64))
     return Accuracy(
         tuple(of_models.tolist()),

@@ -68,12 +68,11 @@ def refutation(found) -> str:
             BALLOTS,
             Config(1, 0, HARDENED),
             Config(1, 0, SYNCHRONOUS),
-            replace(BALLOTS, proofs=2),
             Config(100, 33, HARDENED),
         ),
         *in_soak(Config(40, 19, SYNCHRONOUS), *(Config(n, 1, HARDENED) for n in (5, 6, 7))),
     ],
-    ids=lambda config: f"{config.readings.agree_on}-{config.nodes}-{config.proofs}",
+    ids=lambda config: f"{config.readings.agree_on}-{config.nodes}",
 )
 def test_the_shipped_rules_keep_to_their_proof(config: Config) -> None:
     assert forbidden_step(config) is None

@@ -55,11 +55,9 @@ def prove_afresh(nodes=4, proofs=0, with_buffer=True) -> None:
 @pytest.mark.parametrize(
     ("first", "second", "serves"),
     [
-        ({"proofs": 1}, {}, True),
+        ({}, {"proofs": 2}, True),
         ({"proofs": 2}, {"proofs": 1}, True),
-        ({"proofs": 1}, {"with_buffer": False}, True),
         ({}, {"with_buffer": False}, True),
-        ({"proofs": 1}, {"proofs": 2}, False),
         ({"with_buffer": False, "proofs": 2}, {}, False),
         ({"nodes": 5}, {"nodes": 5, "with_buffer": False}, False),
         ({"nodes": 5, "proofs": 1}, {}, False),
@@ -102,7 +100,7 @@ def takes_the_lock(key: str, seconds: float) -> bool:
 
 
 @pytest.mark.slow  # Starts worker processes.
-@pytest.mark.parametrize(("first", "second"), [(1, 0), (1, 1), (0, 1)])
+@pytest.mark.parametrize(("first", "second"), [(True, False), (True, True), (False, True)])
 def test_a_second_process_waits_for_a_proof_that_serves_it(
     first, second, formulas, monkeypatch
 ) -> None:
@@ -115,7 +113,7 @@ def test_a_second_process_waits_for_a_proof_that_serves_it(
             return Proved(NOTHING_READ)
 
         monkeypatch.setattr(start, "check_start", check_start)
-        prove_afresh(proofs=first)
+        prove_afresh(with_buffer=first)
 
     parts_done = []
 
@@ -127,7 +125,7 @@ def test_a_second_process_waits_for_a_proof_that_serves_it(
 
     budget = Budget(progress=note_progress)
     with other_process(prove_slowly), bounded_by(budget):
-        prove_afresh(proofs=second)
+        prove_afresh(with_buffer=second)
         assert is_waiting.is_set() == (first >= second)
     assert bool(formulas) == (first < second)
 

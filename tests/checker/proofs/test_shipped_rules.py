@@ -18,7 +18,6 @@ from poqi_checker.poqi_protocol.conformance.check import (
 from poqi_checker.poqi_protocol.conformance.concrete_checks import wrong_threshold
 from poqi_checker.poqi_protocol.conformance.explanation import sizes_of_certificate
 from poqi_checker.poqi_protocol.conformance.kinds import StepKind
-from poqi_checker.poqi_protocol.conformance.layout import MOST_PROOFS
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_core import Config
 from poqi_core.messages.message_types import EvidencePrepare
@@ -70,7 +69,7 @@ def test_the_rules_with_the_digest_are_proved(config: Config) -> None:
 @pytest.mark.parametrize("faults", [2, *in_soak(1)])
 def test_seven_nodes_miss_no_duty(faults: int) -> None:
     """``test_partial_synchrony.py`` has the whole proof of termination, for four nodes."""
-    assert missed_duty(Config(7, faults, HARDENED, proofs=MOST_PROOFS)) is None
+    assert missed_duty(Config(7, faults, HARDENED)) is None
 
 
 def test_the_proved_sizes_tell_the_quorums_apart_and_have_two_faults() -> None:

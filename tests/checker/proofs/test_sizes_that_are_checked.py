@@ -104,20 +104,23 @@ def test_no_outcome_is_proved_total_for_more_than_eight_nodes(prover):
     assert "only up to N=8" in check.partial_outcome(of_size(9)).reason
 
 
-@pytest.mark.parametrize(("edited", "proofs"), [(False, 2), (True, 5)])
-def test_edited_rules_are_proved_with_as_many_proofs_as_they_keep(edited, proofs, prover):
+@pytest.mark.parametrize(("edited", "kept", "proofs"), [(False, 5, 2), (True, 5, 5), (True, 0, 2)])
+def test_a_proof_covers_the_default_proofs_and_all_that_edits_keep(edited, kept, proofs, prover):
     prover.edited = edited
-    assert check.forbidden_step(of_size(4, VOTE, proofs=5)) is None
+    assert check.forbidden_step(of_size(4, VOTE, proofs=kept)) is None
     assert {kind.config.proofs for kind in prover.asked} == {proofs}
 
 
 def test_only_a_proof_that_has_passed_serves_a_weaker_question(prover):
-    prover.fails = lambda kind: kind.config.nodes == 5
-    for nodes, asks_again in (4, False), (5, True):
-        check.forbidden_step(of_size(nodes, VOTE, proofs=2))
-        prover.asked.clear()
+    prover.fails = lambda kind: kind.config.nodes == 3
+    for nodes, asks_again in (4, False), (3, True):
         check.forbidden_step(of_size(nodes, VOTE))
+        prover.asked.clear()
+        check.forbidden_step(of_size(nodes, VOTE), with_buffer=False)
         assert bool(prover.asked) == asks_again
+    prover.fails = lambda kind: kind.config.nodes == 5
+    prover.asked.clear()
+    check.forbidden_step(of_size(5, VOTE))
     assert {kind.config.nodes for kind in prover.asked} == {5}  # A refutation is final.
 
 

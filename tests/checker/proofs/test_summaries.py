@@ -113,7 +113,6 @@ ASSUMED = {
         proofs=Flip((proof_of(3), proof_of(4)), (proof_of(3), proof_of(5)))
     ),
     "keep only valid proofs": case(proofs=Flip((proof_of(4),), (proof_of(4, 0b11),))),
-    "keep the invariant of the proof of agreement": case(decided=Flip(False, True)),
     "count its own ballot change": Flip(holding(0), holding(1)),
 }
 
@@ -130,6 +129,12 @@ def test_a_duty_of_a_state_is_due_at_the_start_and_after_a_move(duty):
             lambda fields, due=due: duty not in missed(due(start._replace(**fields))),
             [ASSUMED[duty]],
         )
+
+
+def test_the_invariant_of_agreement_is_due_at_the_start():
+    start, duty = initial(CONFIG, 0), "keep the invariant of the proof of agreement"
+    assert duty not in missed(summaries.of_first_state(CONFIG, start))
+    assert duty in missed(summaries.of_first_state(CONFIG, start._replace(decided=True)))
 
 
 def test_a_move_is_proved_only_from_a_state_that_does_its_duties():

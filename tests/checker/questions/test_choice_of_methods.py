@@ -185,9 +185,9 @@ def test_only_termination_itself_moves_to_the_timely_network() -> None:
 @pytest.mark.parametrize(
     ("options", "is_proved"),
     [
-        ({"nodes": 10, "samples": 8, "labels": 1}, True),
+        ({"nodes": 10, "labels": 1}, True),
         ({"nodes": 11}, False),
-        ({"samples": 9, "labels": 1}, False),
+        ({"samples": 9, "labels": 1}, True),
         ({"nodes": 2, "faults": 0}, True),
         ({"nodes": 1, "faults": 0}, False),
         ({"nodes": 3}, False),

@@ -4,6 +4,7 @@ import json
 import shutil
 from dataclasses import replace
 from pathlib import Path
+from random import Random
 
 import pytest
 
@@ -17,8 +18,10 @@ from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.notes import failure_notes
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.counterexamples import violates
+from poqi_checker.provable import obstacle_to_termination
 from poqi_checker.question import Question, properties_named
 from poqi_checker.verdict import Verdict
+from poqi_core.config import Config
 from poqi_core.messages import quoted_signatures
 from poqi_core.messages.events import BallotTimeOut, Received, Sample
 from poqi_core.messages.message_types import SignedPrediction
@@ -85,6 +88,28 @@ def test_every_random_run_of_the_shipped_rules_ends_and_replays():
         drawn = random_run(DRAWN, 1, number)
         assert (drawn.violated, drawn.run.loop) == (frozenset(), None)
         assert not violates(drawn.run, TERMINATION[0])
+
+
+def test_termination_is_asked_of_the_default_nodes_for_any_number_of_samples():
+    for samples in 1, 9:
+        question = replace(QUESTION, samples=samples, predictions=((0, 0, 0, None),) * samples)
+        assert question.config == Config(4, 1, HARDENED, samples)
+        assert obstacle_to_termination(question) is None
+
+
+@pytest.mark.parametrize("behind", [2, 3])
+def test_a_late_node_catches_up_or_is_too_far_behind_to_violate_termination(behind):
+    run = replace(WITHOUT_LIARS, config=Config(4, 1, HARDENED, behind), predicted=(ZEROS,) * behind)
+    execution, deliveries = Execution(run), []
+    while steps := [one for one in execution.honest_steps() if one.node != 3]:
+        deliveries.append(min(steps, key=lambda one: isinstance(one.event, BallotTimeOut)))
+        execution.perform(deliveries[-1])
+    assert [state.sample for state in execution.states.values()] == [behind] * 3 + [0]
+    run = replace(run, deliveries=tuple(deliveries))
+    habits = timely.draw_habits(run, Random(0))
+    ended = timely.TimelyRun(run, len(deliveries), habits).play().execution
+    assert ended.run.loop is None
+    assert ended.states[3].sample == (2 if behind == 2 else 0)
 
 
 def test_a_timer_cannot_expire_early_once_the_network_is_timely():

@@ -58,6 +58,7 @@ def search_with(monkeypatch, holder: object, source: str, statement: str) -> tup
 def built_with(statement: str) -> str:
     """Return a ``__post_init__`` that runs ``statement``; ``put`` sets an attribute there."""
     put = "put = functools.partial(object.__setattr__, self)"
+    put += "; put('keep_early', False); put('proofs', 0)"
     return f"def __post_init__(self):\n    {put}\n    self.samples < 1\n    {statement}"
 
 

@@ -71,6 +71,9 @@ def test_each_holds_brings_its_own_limits(methods, has_shortcuts, is_timely) -> 
     assert ("partial synchrony" in limits["assumed"]) == is_timely
     sentence = scope_text.describe_scope(answered(*methods))
     assert ("each step does its duties" in sentence) == is_timely
+    assert ("two decisions behind" in limits["assumed"]) == is_timely
+    assert ("two decisions behind" in sentence) == ("partial synchrony" in sentence)
+    assert ("no proofs of decisions" in sentence) == ("FULL" in methods)
     assert ("only random runs were tried" in sentence) == ("" in methods)
 
 

@@ -14,6 +14,7 @@ import pytest
 import poqi_traces
 from poqi.evaluating.explanation import explanation_as_json, format_explanation
 from poqi.evaluating.sample_run import (
+    CountedTie,
     EvaluatedSample,
     check_that_protocol_runs,
     evaluate_sample,
@@ -24,6 +25,7 @@ from poqi.explorer.excerpt import ExcerptScenario
 from poqi.explorer.poqi_protocol import MOST_NODES
 from poqi.main import main
 from poqi_common.errors import CommandError
+from poqi_core import HARDENED, Config
 from poqi_core.history import Entry, Record
 from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_types import Relay
@@ -88,8 +90,6 @@ def _compare_with_evaluation(
     lines = format_explanation(sample, ["To see each step:", "  poqi show t"]).split("\n")
     assert not any(line.endswith(" ...") for line in lines)
     assert max(map(len, lines)) <= 80
-    if sample.tie is not None:
-        return "tie"
     trace = sample.record("")
     assert trace.run.network == ("rounds" if trace.run.config.has_broadcast else "asynchronous")
     poqi_traces.replay(trace)
@@ -220,19 +220,15 @@ def test_a_tie_names_the_rewards_that_break_it(
 
 
 @pytest.mark.slow
-def test_a_tie_that_scores_break_has_no_trace_with_another_label(
+def test_scores_break_no_tie_so_it_has_a_trace(
     tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     for node, scores in enumerate([(0.6, 0.4), (0.6, 0.4), (0.1, 0.9), (0.1, 0.9)]):
         np.save(tmp_path / f"net{node}.npy", [scores, (0.9, 0.1), (0.2, 0.8)])
     words = ["evaluate", "--outputs", str(tmp_path), "--profile", "hardened", "--explain", "0"]
-    text = _words(capsys, *words)
-    assert "every honest node has class 1" in text
-    assert "scores: 1.4 for class 0 and 2.6 for class 1" in text
-    assert "would instead decide class 0" in text
     path = tmp_path / "out.itf.json"
-    assert "nodes sign no scores" in _words(capsys, *words, "--trace", str(path), status=2)
-    assert not path.exists()
+    assert "every honest node has class 0" in _words(capsys, *words, "--trace", str(path))
+    assert poqi_traces.read(path).run.config == Config(4, 1, HARDENED)
 
 
 @pytest.mark.slow
@@ -496,6 +492,15 @@ def test_a_liar_that_is_no_model_is_refused() -> None:
         evaluate_sample(reading, Rules((4,), attack="random"), 0)
 
 
+def test_a_stored_explanation_keeps_the_label_by_which_scores_broke_its_tie() -> None:
+    reading = read(dict(zip("abcd", [[0], [0], [1], [1]], strict=True)), ReadRequest())
+    stored = replace(evaluate_sample(reading, Rules(), 0), tie=CountedTie(1, {0: 1.4, 1: 2.6}))
+    assert stored.decisions == {node: [1] for node in range(4)}
+    assert "1.4 for class 0 and 2.6 for class 1" in " ".join(format_explanation(stored).split())
+    with pytest.raises(CommandError, match="nodes sign no scores"):
+        stored.record("")
+
+
 def test_numbered_classes_get_the_given_names_also_as_the_true_label() -> None:
     scores = np.array([(0.9, 0.1), (0.2, 0.8)])
     reading = read(dict.fromkeys("abcd", scores), ReadRequest(truth=[0, 1]))
@@ -510,10 +515,9 @@ def test_numbered_classes_get_the_given_names_also_as_the_true_label() -> None:
         (np.eye(4) * 0.6 + [0.1, 0.1, 0.05, 0.15], "No label has the 2 votes"),
     ],
 )
-def test_scores_break_no_tie_if_their_sums_are_equal_or_no_label_can_win(scores, words) -> None:
+def test_a_tie_goes_to_the_lowest_class_unless_no_label_can_win(scores, words) -> None:
     models = {f"m{node}": np.array([own, (1, 0, 0, 0)]) for node, own in enumerate(scores)}
     sample = evaluate_sample(read(models, ReadRequest()), Rules(profile="hardened"), 0)
-    assert sample.tie is None
     assert words in " ".join(format_explanation(sample).split())
 
 

@@ -51,14 +51,14 @@ def run(tmp_path: Path, monkeypatch, capsys):
             ("--reading other_view=vote --html page.html", "paper"),
             ("--reading reward=set --reading quorum=majority", "paper"),
             ("--reading agree_on=label --faulty-nodes net_d", "paper"),
-            ("--weights net_a=2,net_b=1,net_c=1 --exclude net_d", "hardened"),
+            ("--weights net_a=2,net_b=1,net_c=1 --exclude net_d", None),
         ),
     ],
 )
 def test_readings_that_hardened_refuses_select_paper(options, profile, run) -> None:
     status, printed = run(f"evaluate {options}")
     assert status == 0, printed
-    assert f"profile {profile}" in printed
+    assert (f"profile {profile}" if profile else "not the protocol") in printed
 
 
 @pytest.mark.slow

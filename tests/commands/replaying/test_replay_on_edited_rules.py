@@ -19,7 +19,7 @@ from poqi.command_line.dispatch import arguments_of
 from poqi.main import main
 from poqi.options.question import read_question
 from poqi.replaying.fate import find_fate
-from poqi_core import HARDENED, PAPER, Config
+from poqi_core import HARDENED, PAPER
 from poqi_core.protocols import rules
 from tests.commands.command_line.test_width import too_wide
 from tests.traces.test_examples import FINDINGS, FOLDER, ROOT
@@ -157,9 +157,7 @@ def test_the_suggested_search_keeps_the_question(name, options, rules, capsys) -
     (command,) = suggested(replayed(capsys, str(file), *options.split())[1])
     asked = read_question(arguments_of("check", command[1:]), "check").build_question()
     run = trace.run
-    assert Config(asked.nodes, asked.faults, asked.readings, asked.samples) == replace(
-        run.config, readings=rules
-    )
+    assert asked.config == replace(run.config, readings=rules)
     assert (asked.network, asked.fault) == (run.network, run.fault)
     (judged,) = asked.properties
     assert judged.name == ("integrity" if "integrity" in options else trace.violation.property)

@@ -30,7 +30,7 @@ def execution(
     changed = with_changes(profile, {"collect": "1"} | readings)
     honest = tuple(node for node in range(size) if predictions[0][node] != "?")
     predicted = tuple({node: ord(row[node]) - ord("A") for node in honest} for row in predictions)
-    config = Config(size, 1, changed, len(predictions))
+    config = Config(size, 1, changed, len(predictions), keep_early=False, proofs=0)
     return Execution(Run(config, network, 0, honest, predicted, (), views, ballots))
 
 

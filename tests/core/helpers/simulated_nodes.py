@@ -274,7 +274,7 @@ def start_nodes(
         readings: answers that replace those of the profile, such as ``collect="1"``.
     """
     changed = with_changes(profile, readings)
-    config = Config(len(predictions), faults, changed, samples, keep_early)
+    config = Config(len(predictions), faults, changed, samples, keep_early, proofs=0)
     faulty = [node for node, label in enumerate(predictions) if label == "?"]
     made = SimulatedNodes(config, faulty, start_view)
     made.sample(0, predictions)

@@ -19,7 +19,7 @@ from poqi_core.protocols.outcome_from_evidence import Fact, compute_outcome
 from tests.core.helpers.simulated_nodes import SimulatedNodes
 
 A, B, C = range(3)
-CONFIG = Config(4, 1, HARDENED, keep_early=True)
+CONFIG = Config(4, 1, HARDENED, keep_early=True, proofs=0)
 
 
 def classified(nodes: SimulatedNodes, *answers: Batch | Label, sample: int = 0) -> None:

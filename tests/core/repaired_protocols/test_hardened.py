@@ -3,12 +3,13 @@
 The scenarios ``evidence_*.txt`` show how it works.
 """
 
+import pickle
 from collections.abc import Iterable
 from dataclasses import replace
 
 import pytest
 
-from poqi_core import HARDENED, PAPER, Clause, Config, ConfigError, Label
+from poqi_core import HARDENED, PAPER, SYNCHRONOUS, Clause, Config, ConfigError, Label
 from poqi_core.messages.events import BallotCollectionClosed, BallotTimeOut, NextSample, Sample
 from poqi_core.messages.message_types import (
     BallotChange,
@@ -230,6 +231,23 @@ def test_a_repeated_ballot_change_gets_the_proof_of_a_decision_again() -> None:
     assert first.sent == again.sent == [proof]
     assert again.after is first.after is not first.before
     assert nodes.receive(1, 3, BallotChange(1, 0, 1, None)).ignored is Reason.DUPLICATE
+
+
+def test_by_default_a_node_keeps_early_messages_and_answers_peers_two_decisions_behind() -> None:
+    nodes = SimulatedNodes(Config(4, 1, HARDENED), [0, 1, 2])
+    for sample in 2, 1, 0:  # The first two proofs are early.
+        evidence = tuple(replace(signed, sample=sample) for signed in SAID)
+        nodes.receive(0, 3, DecisionProof(0, sample, 0, evidence, 0b111))
+    assert nodes.states[3].sample == 3
+    answers = [nodes.receive(1, 3, BallotChange(1, sample, 1, None)).sent for sample in range(3)]
+    assert [[proof.sample for proof in sent] for sent in answers] == [[], [1, 2], [2]]
+
+
+def test_other_protocols_and_stated_settings_keep_neither() -> None:
+    stated = Config(4, 1, HARDENED, keep_early=False, proofs=0)
+    copies = replace(stated, samples=2), pickle.loads(pickle.dumps(stated))
+    for config in Config(4, 1, PAPER), Config(4, 1, SYNCHRONOUS), stated, *copies:
+        assert (config.keep_early, config.proofs) == (False, 0)
 
 
 def test_one_node_moves_nobody_to_a_later_ballot_and_f_plus_one_do() -> None:

@@ -93,7 +93,9 @@ def _duration(timer: Event) -> float:
 
 def test_one_early_time_out_delays_a_decision_and_no_more() -> None:
     """Node 3 is silent.  Node 0 enters the next ballot alone, since its timer expired too early."""
-    timed = TimedNodes(Config(4, 1, HARDENED, samples=1, keep_early=True), [0, 1, 2], lambda now: 1)
+    timed = TimedNodes(
+        Config(4, 1, HARDENED, samples=1, keep_early=True, proofs=0), [0, 1, 2], lambda now: 1
+    )
     timed.at(0.5, 0, time_out(timed.config, timed.states[0]._replace(prediction=0)))
     timed.run(until=3 * TIME_OUT)
     assert timed.decided == {node: {0: 0} for node in range(3)}
@@ -139,7 +141,9 @@ def test_a_node_that_was_cut_off_holds_nobody_up() -> None:
 @pytest.mark.parametrize("outage", [100, 10_000])
 def test_nodes_decide_soon_after_an_outage_of_any_length(outage: int) -> None:
     """Nodes 0 and 1 are down at first; node 2 cannot decide without them, as node 3 is silent."""
-    timed = TimedNodes(Config(4, 1, HARDENED, samples=1, keep_early=True), [0, 1, 2], lambda now: 1)
+    timed = TimedNodes(
+        Config(4, 1, HARDENED, samples=1, keep_early=True, proofs=0), [0, 1, 2], lambda now: 1
+    )
     away = {node: timed.states.pop(node) for node in (0, 1)}
     timed.run(until=outage)
     timed.states |= away
@@ -152,7 +156,7 @@ def test_nodes_decide_soon_after_an_outage_of_any_length(outage: int) -> None:
 def test_three_nodes_that_heard_nothing_of_each_other_meet_again() -> None:
     """Messages are lost until every node has entered ballot 1; afterwards the nodes decide."""
     calm = 500
-    config = Config(4, 1, HARDENED, samples=1, keep_early=True)
+    config = Config(4, 1, HARDENED, samples=1, keep_early=True, proofs=0)
     timed = TimedNodes(config, [0, 1, 2], lambda now: 1 if now > calm else None)
     timed.run(until=calm)
     assert {state.ballots.ballot for state in timed.states.values()} == {1}
@@ -166,7 +170,7 @@ def test_a_node_can_hear_decisions_in_any_order(order: tuple[int, ...]) -> None:
 
     Its history and rewards are the same as if the proofs had arrived in ascending order.
     """
-    config = Config(4, 1, HARDENED, samples=3, keep_early=True)
+    config = Config(4, 1, HARDENED, samples=3, keep_early=True, proofs=0)
     proofs = [
         DecisionProof(sender, sample, 0, evidence("BAAA" if sample == 0 else "AAAA", sample), 0b111)
         for sample, sender in enumerate((1, 0, 0))
@@ -182,7 +186,7 @@ def test_a_node_can_hear_decisions_in_any_order(order: tuple[int, ...]) -> None:
 
 def test_one_proof_of_a_decision_is_kept() -> None:
     """The proof of a decision can come from any sender, but a quorum must have signed it."""
-    nodes = SimulatedNodes(Config(4, 1, HARDENED, keep_early=True), [0, 1, 2])
+    nodes = SimulatedNodes(Config(4, 1, HARDENED, keep_early=True, proofs=0), [0, 1, 2])
     for sender, signers, reason in (
         (0, 0b011, Reason.INVALID_LOCK),
         (0, 0b111, None),

@@ -9,7 +9,7 @@ from poqi_core.messages.events import Sample
 from poqi_core.protocols.new_members import next_epoch
 from tests.core.helpers.simulated_nodes import A, B, SimulatedNodes
 
-CONFIG = Config(4, 1, replace(HARDENED, outcome="vote"), keep_early=True)
+CONFIG = Config(4, 1, replace(HARDENED, outcome="vote"), keep_early=True, proofs=0)
 
 
 def left(config=CONFIG, labels=(A, A, A, B)):

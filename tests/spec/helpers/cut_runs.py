@@ -28,7 +28,9 @@ TERMINATION = property_named("termination")
 def draw_run(random: Random, profile: str, network: str, *extras: str) -> Run:
     """Draw a run to its end; ``extras`` can have ``crash`` and ``keeps``."""
     nodes, samples = random.randint(2, 4), random.randint(1, 2)
-    config = Config(nodes, random.randint(0, 1), PROFILES[profile], samples)
+    config = Config(
+        nodes, random.randint(0, 1), PROFILES[profile], samples, keep_early=False, proofs=0
+    )
     faulty = 1 if "crash" in extras else random.randint(0, 1)
     honest = tuple(sorted(random.sample(range(nodes), nodes - faulty)))
     predicted = tuple({one: random.choice((0, 0, 1)) for one in honest} for _ in range(samples))

@@ -159,7 +159,7 @@ def one_supporter(shown: str = "DAB-") -> Run:
         *(Delivery(1, Received(node, commits[node])) for node in (0, 2)),
     )
     predicted = ({1: 0, 2: 1, 3: 2},)
-    config = Config(4, 1, readings, samples=1)
+    config = Config(4, 1, readings, samples=1, keep_early=False, proofs=0)
     return Run(config, "asynchronous", 0, (1, 2, 3), predicted, deliveries, views=4, ballots=1)
 
 
@@ -193,7 +193,7 @@ def no_lock() -> Run:
         *(Delivery(3, prepare(sender, 1, second)) for sender in (2, 1)),
         *(Delivery(2, commit(sender, 1, second)) for sender in (3, 1)),
     )
-    config = Config(4, 1, readings, samples=1)
+    config = Config(4, 1, readings, samples=1, keep_early=False, proofs=0)
     return Run(config, "asynchronous", 0, (0, 2, 3), (labels,), deliveries, views=4, ballots=2)
 
 

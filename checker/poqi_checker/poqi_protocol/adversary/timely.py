@@ -199,12 +199,17 @@ class TimelyRun:
                 break  # An edited rule never comes to rest, so time cannot pass.
             self._player.next_round()
             waiting = [one for one in self._states.values() if not finished(config, one)]
-            if not waiting or self._closes_loop(waiting[0].node):
+            if not waiting or self._is_one_too_far_behind() or self._closes_loop(waiting[0].node):
                 break
             if self._false_loops >= _MOST_FALSE_LOOPS:
                 break
             self._tick()
         return self._player
+
+    def _is_one_too_far_behind(self) -> bool:
+        """Return whether a node lags by more decisions than termination assumes."""
+        samples = [state.sample for state in self._states.values()]
+        return max(samples) - min(samples) > self._run.config.proofs
 
     def _closes_loop(self, node: int) -> bool:
         """Return whether the run is at an earlier state again; if so, give it that loop."""

@@ -10,9 +10,6 @@ from typing import NamedTuple, TypeAlias
 from poqi_core.config import Config
 from poqi_core.node.state import BallotLog, BroadcastLog, NodeState, ViewLog
 
-MOST_PROOFS = 2
-"""The most decision proofs that a node keeps in the proof of agreement."""
-
 FieldPath: TypeAlias = tuple[str, ...]
 """The attributes that lead from a state to a field, such as ``("ballots", "lock")``."""
 

@@ -33,7 +33,6 @@ from poqi_checker.poqi_protocol.conformance.invariant import (
     is_valid,
     members,
 )
-from poqi_checker.poqi_protocol.conformance.layout import MOST_PROOFS
 from poqi_checker.poqi_protocol.conformance.obligations import STEP_MODULE, Transition
 from poqi_core.config import Config
 from poqi_core.messages.events import (
@@ -362,8 +361,6 @@ def duties_of(config: Config, taken: Transition, reason: object) -> Duties:
         yield from duties.of_proof(move, ProofAge(sample, *ages, config.proofs))
     yield from duties.of_state(move.new)
     yield from _of_details(config, after)
-    if config.proofs > MOST_PROOFS:  # The proof of agreement may show this only for fewer proofs.
-        yield _keeps_invariant(config, after)
     yield Duty("answer with a reason or with None", reason is None or isinstance(reason, Reason))
     yield from _of_stand_in(taken, waits)
 

@@ -115,8 +115,6 @@ def _step_outside_the_proof(
     config = question.config
     if not answer.open(question.properties):
         config = smallest_config(config)  # The check only explains why, and a small one will do.
-    if question.adds_termination:  # One proof then serves for termination, too.
-        config = replace(config, proofs=question.samples)
     with answer.working_on(_CONFORMANCE):
         step = step_against_agreement(config, answer.limits.workers)
     if step is not None:
@@ -140,8 +138,6 @@ def _tell_of_unproved_python(answer: PartialAnswer, question: Question) -> None:
     # Most of a time limit is left to the runs, which may find a violation sooner.
     spared = 2 / 3 * (answer.limits.seconds or 0)
     config = smallest_config(question.config)
-    if question.adds_termination:  # As in the whole check, which this one may then spare.
-        config = replace(config, proofs=question.samples)
     try:
         with answer.working_on(_CONFORMANCE, -spared):
             step = step_against_agreement(config, answer.limits.workers)

@@ -6,7 +6,6 @@ from dataclasses import dataclass
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by
 from poqi_checker.poqi_protocol.conformance.check import forbidden_step
 from poqi_checker.poqi_protocol.conformance.explanation import proved_of_the_code, step_in_words
-from poqi_checker.poqi_protocol.conformance.layout import MOST_PROOFS
 from poqi_checker.poqi_protocol.proofs.solver import LemmaResult, ProofVerdict, Theorem
 from poqi_common.resources import cores
 from poqi_common.words import counted
@@ -51,7 +50,7 @@ CONFORMANCE_THEOREM = Theorem(
     "Every step of the running protocol, profile hardened, is a step of the proved model.",
     "the N below, every state and event",
     (
-        ConformanceLemma(Config(4, 1, HARDENED, proofs=MOST_PROOFS)),
+        ConformanceLemma(Config(4, 1, HARDENED)),
         ConformanceLemma(Config(7, 2, HARDENED)),
     ),
 )

@@ -20,7 +20,8 @@ from poqi_runner.simulation.sample_log import SampleLog
 from poqi_runner.votes import NodeAnswers
 from poqi_runner.voting.accuracy import METHODS, LabelsOfNodes, accuracy_of, accuracy_of_models
 from poqi_runner.voting.baselines import Baselines, received
-from poqi_runner.voting.decisions import UNDECIDED, Decisions, Gate, decide, without_unanswered
+from poqi_runner.voting.crowd import is_crowd
+from poqi_runner.voting.decisions import UNDECIDED, Gate, decide
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import Integers, find_unanswered
 from poqi_runner.voting.weights import Floats
@@ -57,38 +58,38 @@ def needs_no_messages(rules: Rules, nodes: int) -> bool:
     )
 
 
+def name_what_nodes_lack(answers: NodeAnswers, rules: Rules) -> str:
+    """Name what makes a counted vote one on one machine; "" if nodes could run it."""
+    if rules.known is not None:
+        return "known labels"
+    if rules.weights is not None:
+        return "weights"
+    is_of_crowd = rules.faults is None and answers.may_be_crowd and is_crowd(answers.votes)
+    return "an f for each sample" if is_of_crowd else ""
+
+
 def evaluate_by_counting(reading: LoadedAnswers, rules: Rules) -> Agreement:
     """Count the votes, in time that grows with them, and add the accuracy.
+
+    The labels are those of the nodes, unless :func:`name_what_nodes_lack` names something.
 
     Raises:
         ValueError: the rules do not fit the models.
     """
     began, answers = perf_counter(), reading.answers
-    agreement = vote_on(answers, rules)
+    lacking = name_what_nodes_lack(answers, rules)
+    signed = answers._replace(scores=None)  # Nodes sign no scores, so none break a tie.
+    agreement = vote_on(answers if lacking else signed, rules)
     seconds = perf_counter() - began
     wanted, of_models = _standards(reading, rules.roles(len(reading.sources)))
     decided = label_by_counting(reading, agreement, of_models)
-    by_nodes = None if reading.truth is None else _label_as_nodes(answers, rules, agreement)
+    by_nodes = LabelsOfNodes(agreement.labels, lacking) if lacking else None
+    is_plain = answers.scores is None and rules.weights is None and rules.known is None
+    if by_nodes and reading.truth is not None and not is_plain:
+        labels = vote_on(signed, rules._replace(weights=None, known=None)).labels
+        by_nodes = by_nodes._replace(labels=labels)
     accuracy = accuracy_of(decided, wanted, [*agreement.histories], of_models, seconds, by_nodes)
     return replace(agreement, accuracy=accuracy)
-
-
-def _label_as_nodes(answers: NodeAnswers, rules: Rules, vote: VoteFindings) -> LabelsOfNodes | None:
-    """Return the labels of nodes, who sign only votes; None if ``vote`` has used no more."""
-    if rules.known is not None:
-        lacking = "known labels"
-    elif rules.weights is not None:
-        lacking = "weights"
-    elif answers.scores is not None:
-        lacking = "scores"
-    else:
-        return None
-    if vote.run is not None:  # The rules are edited, so nodes have run already.
-        labels = without_unanswered(Decisions(*vote.run.agreed), answers.votes).labels
-    else:
-        plain = rules._replace(weights=None, known=None)
-        labels = vote_on(answers._replace(scores=None), plain).labels
-    return LabelsOfNodes(labels, lacking)
 
 
 def label_by_counting(reading: LoadedAnswers, vote: VoteFindings, of_models: Floats) -> Integers:
