@@ -29,8 +29,12 @@ jobs:
           fetch-depth: 0 # The tests of upgrades run earlier releases from the history.
           persist-credentials: false
       - uses: actions/setup-python@v7
+        if: matrix.stage == 'oldest'
         with:
           python-version: "3.11"
+      - uses: actions/setup-python@v7
+        with:
+          python-version-file: .python-version
       - uses: mamba-org/setup-micromamba@v3 # .ci/newest-python fetches its Python with it.
         if: matrix.stage == 'newest'
         with:

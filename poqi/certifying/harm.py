@@ -56,7 +56,9 @@ class Margins:
     def __init__(self, votes: Integers, truth: Integers, most_liars: int) -> None:
         """Count ``votes`` of shape (models, samples)."""
         samples = np.arange(len(truth))
-        counts = np.zeros((len(truth), max(votes.max(), truth.max(), 2) + 1), dtype=np.int32)
+        counts = np.zeros(
+            (len(truth), max(int(votes.max()), int(truth.max()), 2) + 1), dtype=np.int32
+        )
         for own in votes:
             counts[samples, own] += own != ABSTAINS
         right = counts[samples, truth]
@@ -102,7 +104,7 @@ class Margins:
         can_lose = (rival >= support) & (rival >= counts[0] - gone - late)
         return can_lose, leading <= second + number_of(liars), leading
 
-    def _honest_counts(self, liars: Liars) -> tuple[Integers, int]:
+    def _honest_counts(self, liars: Liars) -> tuple[NDArray[np.int32], int]:
         """Return the votes without those of known liars, and the number of unknown liars."""
         if isinstance(liars, int):
             return self._counts, liars

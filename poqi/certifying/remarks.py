@@ -87,7 +87,7 @@ def _about_steps(
         "paper's messages name no sample."
     )
     share = f"({percent(float(known.mean()), 2)} % of all)"
-    damage = f"{known.sum():,} {inflected(known.sum(), 'is', 'are')} known to break {share}"
+    damage = f"{known.sum():,} {inflected(int(known.sum()), 'is', 'are')} known to break {share}"
     if paper.run is not None and paper.run.broken.any():
         yield _about_run(scenario, paper.run)
         if paper.counts_one_run:

@@ -166,7 +166,7 @@ def choose_bloc(table: VoteTable, samples: Integers, truth: Integers) -> BlocCho
         return float(right(result) + tight * start - (1 - tight) * margin)
 
     passed, asked = matches_of(known, truth)
-    average = passed.sum() / max(asked.sum(), 1)
+    average = passed.sum() / max(int(asked.sum()), 1)
     shortfall = average * asked - passed
     # Those who fail beyond doubt need no mates, and may be the majority.
     failing = shortfall > 1.5 * np.sqrt(asked * average * (1 - average)) + 1

@@ -99,7 +99,7 @@ def groupings(
         least = (-SIGNIFICANT if is_alone else -1) if is_share else 1
         if agreed > least and (is_share or (is_alone and common_variance(rows) > 0.1)):
             found = {"there are two true labels": labels == 2}
-            found["the columns agree"] = is_share and agreed > SIGNIFICANT and len(rows) > 7
+            found["the columns agree"] = bool(is_share) and agreed > SIGNIFICANT and len(rows) > 7
             facts = frozenset(fact for fact, holds in found.items() if holds)
             kept = _without_summaries(fractional, rows)
             facts |= {

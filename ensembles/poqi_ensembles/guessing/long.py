@@ -374,7 +374,7 @@ def _take_turns(rows: Rows) -> bool:
     if len(rows) < _FEW // 2 or np.bincount(rows.argmax(axis=1)).max() < 0.9 * len(rows):
         return False
     rounding = rows.shape[1] * max(0.5 * 10.0 ** -decimals(rows), 1e-6)
-    return bool((abs(rows.sum(axis=1) - 1) > rounding).mean() > 0.2) and rows.max() <= 1
+    return bool((abs(rows.sum(axis=1) - 1) > rounding).mean() > 0.2 and rows.max() <= 1)
 
 
 def _in_one_sample(schema: Schema, values: Rows, shared: SharedColumns) -> Iterator[TableLayout]:
@@ -397,4 +397,4 @@ def _have_two_sides(labels: AnyArray, rows: Rows) -> bool:
     """
     texts, indices = Coded.of(labels)
     sides = argmax_of(rows)
-    return len(texts) == 2 and (sides == indices).mean() in (0, 1) and 0 < sides.mean() < 1
+    return len(texts) == 2 and (sides == indices).mean() in (0, 1) and 0 < float(sides.mean()) < 1

@@ -49,7 +49,7 @@ def true_like(agreed: "AnyArray | NDArray[np.int64]", truth: object) -> NDArray[
 
 def on_samples(is_known: NDArray[np.bool_]) -> str:
     """Return the end of a header that counts the samples with a true answer, if some lack it."""
-    known = is_known.reshape(len(is_known), -1).any(axis=1).sum()
+    known = int(is_known.reshape(len(is_known), -1).any(axis=1).sum())
     return "" if is_known.all() else f" on the {counted(known, 'sample')} with a true answer"
 
 

@@ -688,7 +688,7 @@ def _are_columns_of_scores(marked: LabelNumbers, width: int, known: Known) -> bo
     if known.are_votes or not known.ordered:
         return False
     # For the labels 1 to 5, to_categorical writes six columns, and leaves the first empty.
-    return width == known.size or (0 in marked and marked.max() < known.size)
+    return width == known.size or (0 in marked and int(marked.max()) < known.size)
 
 
 def _name_columns(columns: LabelNumbers, known: Known) -> AnyArray:

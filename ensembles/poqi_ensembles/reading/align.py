@@ -313,8 +313,8 @@ def _without_strays(
             complaints.warn(
                 f"only {who} has the sample "
                 f"{text_of(names[own[is_alone][0]])!r}, and "
-                f"{counted(is_alone.sum(), 'such sample')} in all; "
-                f"{inflected(is_alone.sum(), 'it is', 'they are')} left out"
+                f"{counted(int(is_alone.sum()), 'such sample')} in all; "
+                f"{inflected(int(is_alone.sum()), 'it is', 'they are')} left out"
             )
         else:
             is_alone[:] = False

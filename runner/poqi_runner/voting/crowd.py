@@ -32,7 +32,7 @@ def is_crowd(table: VoteTable, liars: int = 0) -> bool:
     for tally in tallies(table):
         cast, votes = tally.cast + liars, tally.votes
         surplus += (cast - models / 2).clip(0).sum()
-        has_full_sample |= 2 * cast.max(initial=0) >= models
+        has_full_sample |= 2 * int(cast.max(initial=0)) >= models
         shares = (models / 2 - cast).clip(0) / cast.clip(1)
         lacks += np.bincount(votes.model, shares[votes.sample], models)
     honest = np.sort(lacks)[: models - liars]

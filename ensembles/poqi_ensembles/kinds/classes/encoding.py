@@ -306,7 +306,7 @@ def _probabilities(
             if at is None:
                 rows = rows[: job.axis.size * prod(scorer.array.shape[1:-1])][samples]
             else:
-                where = np.zeros(max(job.axis.size, at.max() + 1), np.int64)
+                where = np.zeros(max(job.axis.size, int(at.max()) + 1), np.int64)
                 where[at[at >= 0]] = np.flatnonzero(at >= 0)
                 rows = rows_in_order(rows, where[: job.axis.size][samples])
             columns = classes.columns[scorer.name]

@@ -150,7 +150,7 @@ def look_like_tags(scores: AnyArray) -> bool:
     """Return whether many rows have no likely class at all, or several that are nearly certain."""
     rows = scores[:: max(1, len(scores) // _LOOKED_AT)]
     is_odd = (rows.max(axis=1) < 0.1) | ((rows > 0.9).sum(axis=1) > 1)
-    return len(rows) >= 20 and 0.9 < rows.max() <= 1 and bool(is_odd.mean() > 0.25)
+    return len(rows) >= 20 and 0.9 < float(rows.max()) <= 1 and bool(is_odd.mean() > 0.25)
 
 
 class BestClasses(NamedTuple):
