@@ -15,7 +15,7 @@ import argparse
 import os
 
 from poqi.checking.coverage import add_coverage
-from poqi.checking.question_warnings import ALREADY_WARNED, DEFAULT_SAMPLES
+from poqi.checking.question_warnings import ALREADY_WARNED, DEFAULTS
 from poqi.checking.report import AUDIT, CheckReport, print_report
 from poqi.checking.requests import CheckRequest
 from poqi.checking.search import search
@@ -48,8 +48,7 @@ def run(arguments: argparse.Namespace) -> int:
 def _check(arguments: argparse.Namespace) -> int:
     if (sizes := read_sizes(arguments)) is not None:
         return print_sizes(sizes, _warn, as_json=arguments.json, is_verbose=arguments.verbose)
-    if DEFAULT_SAMPLES in os.environ:
-        arguments.samples = None
+    vars(arguments).update(dict.fromkeys(os.environ.get(DEFAULTS, "").split()))
     request = read_check(arguments)
     report: CheckReport
     if isinstance(request, CheckRequest):

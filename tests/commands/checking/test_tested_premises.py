@@ -7,6 +7,7 @@ from dataclasses import replace
 from pathlib import Path
 
 import pytest
+from poqi_checker.poqi_protocol.results.cross_checks import CrossCheck, SearchedCases
 
 import poqi
 from poqi.checking.follow_ups import find_checks_without_premises
@@ -14,7 +15,6 @@ from poqi.checking.scope import Scope
 from poqi.checking.scope_text import describe_faults
 from poqi.main import main
 from poqi_checker.poqi_protocol.planner import cross_check
-from poqi_checker.poqi_protocol.results.cross_checks import CrossCheck, SearchedCases
 from poqi_checker.poqi_protocol.results.tested_premises import with_tested_premises
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_core.protocols import published

@@ -10,7 +10,7 @@ the tests of premises make up states.  So the steps are collected first, and the
 tracer.
 """
 
-from collections.abc import Hashable, Iterator
+from collections.abc import Callable, Hashable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import cache
@@ -22,12 +22,14 @@ from traceback import walk_tb
 from poqi_checker.budget import Budget, ExhaustedError, Resource, bounded_by
 from poqi_checker.instance import Instance, is_renaming
 from poqi_checker.poqi_protocol.adversary.player import (
+    Player,
     RuleRaisesError,
     Watcher,
     checked_step,
     watching_steps,
 )
 from poqi_checker.poqi_protocol.adversary.simulation import run_of
+from poqi_checker.poqi_protocol.adversary.uniform import play_uniformly
 from poqi_checker.poqi_protocol.all_nodes.remembered_rules import RememberedRules
 from poqi_checker.poqi_protocol.plain_search_in_rounds.engine import (
     PlainSearchEngine,
@@ -45,7 +47,7 @@ from poqi_checker.poqi_protocol.results.unreached_lines import (
 )
 from poqi_checker.poqi_protocol.stand_ins.step_memory import StepMemory, Transition
 from poqi_checker.question import MOST_INSTANCES, Question
-from poqi_common.edited_lines import LineWatch
+from poqi_common.edited_lines import LineWatch, SourceLine
 from poqi_common.garbage import collector_paused
 from poqi_common.resources import occupied_kibibytes
 from poqi_core.config import Config
@@ -90,6 +92,24 @@ def find_unreached_lines(answer: PartialAnswer, question: Question) -> Unreached
     return UnreachedLines(lines, runs.played, runs.searched, budget.exhausted)
 
 
+def find_line_of_late_messages(
+    question: Question, lines: Sequence[SourceLine]
+) -> SourceLine | None:
+    """Return the first of the edited ``lines`` that random asynchronous runs reach, if any."""
+    watch = watch_edited_lines(question.readings.agree_on)
+    watch.leave_out({*watch.list_unreached()}.difference(lines))
+    _TracedRuns(question, watch).play_random_runs(
+        2 * Effort(question).usual_runs, _play_with_delays
+    )
+    return next((line for line in lines if line not in watch.list_unreached()), None)
+
+
+def _play_with_delays(instance: Instance, random: Random) -> Run:
+    player = Player(instance.run("asynchronous", ()), ())
+    play_uniformly(player, instance, random)
+    return player.result().run
+
+
 def _build_key(question: Question, watch: LineWatch) -> Hashable:
     """Return what identifies the runs, and the lines; a comment moves these without an edit."""
     names = tuple(entry.name for entry in question.properties)
@@ -119,7 +139,7 @@ class _TracedRuns:
     def play(self, budget: Budget) -> None:
         """Play random runs, and then search, until every line is reached."""
         with suppress(ExhaustedError), bounded_by(budget):
-            self._play_random_runs()
+            self.play_random_runs(Effort(self._question).first_runs, self._play_as_usual)
         is_wanted = self._watch.has_unreached and budget.exhausted is None
         if self._question.abstract or not (is_wanted and _has_runs_in_rounds(self._question)):
             return
@@ -128,14 +148,18 @@ class _TracedRuns:
             with collector_paused(), budget.turn(budget.work.done + WORK):
                 self._search(rounds, budget)
 
-    def _play_random_runs(self) -> None:
+    def _play_as_usual(self, instance: Instance, random: Random) -> Run:
         question = self._question
         # Only for these does a run go on once the network is timely.
         judged = list(filter(question.assumes_timely, question.properties))
+        return run_of(question, instance, judged, random).run
+
+    def play_random_runs(self, most: int, play: Callable[[Instance, Random], Run]) -> None:
+        """Play at ``most`` so many random runs, until every line is reached."""
         note_once = cache(self._note)  # Runs have most of their steps in common.
-        for instance, seed in islice(draw_cases(question), Effort(question).first_runs):
+        for instance, seed in islice(draw_cases(self._question), most):
             with watching_steps(note_once):
-                run = run_of(question, instance, judged, Random(seed)).run
+                run = play(instance, Random(seed))
             self._trace(run)
             self.played += 1
             if not self._watch.has_unreached:
