@@ -60,8 +60,7 @@ class LineWatch:
     def _add_module(self, module: ModuleType, outlines: dict[str, str]) -> None:
         for name, function in _list_functions(module):
             is_own = function.__module__ in (module.__name__, "__main__")
-            is_hint = function.__code__.co_name in source.ANNOTATION_METHODS
-            if (is_own or name in outlines) and not (is_hint or source.is_of_python(function)):
+            if (is_own or name in outlines) and not source.is_of_python(function):
                 outline = outlines.get(function.__code__.co_qualname) if is_own else None
                 lines = _find_edited_lines(function, outline or outlines.get(name, ""))
                 self._left.setdefault(function.__code__, lines)

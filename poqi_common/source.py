@@ -142,12 +142,13 @@ def nested_code(code: types.CodeType) -> Iterator[types.CodeType]:
 
 
 def is_of_python(member: object) -> bool:
-    """Return whether the standard library has defined or generated a function."""
+    """Return whether the standard library or the compiler has defined or generated a function."""
     function = getattr(member, "__func__", member)
     if not isinstance(function, types.FunctionType):
         return False
     home = str(function.__globals__.get("__name__")).partition(".")[0]
-    return is_generated(function) or home in sys.stdlib_module_names
+    is_for_hints = function.__code__.co_name in ANNOTATION_METHODS
+    return is_for_hints or is_generated(function) or home in sys.stdlib_module_names
 
 
 def is_generated(function: types.FunctionType) -> bool:

@@ -18,18 +18,16 @@ RESULT = poqi.CheckResult({"termination": "holds", "order": "holds"}, {}, ("orde
 
 
 @pytest.mark.parametrize(
-    ("named", "options", "warning"),
+    ("named", "options"),
     [
-        ({"views": 1}, {"views": 1}, ""),
-        ({"views": 1, "profile": "hardened"}, {"views": None}, "views applies only"),
-        ({"network": "lossy"}, {"network": "rounds"}, "without losses"),
-        ({"network": "lossy", "partition": "0,1/2,3@rounds=1-2"}, {"network": "lossy"}, ""),
-        ({"max_seconds": -1}, {"max_seconds": 0}, ""),
-        ({"max_seconds": 0.5}, {"max_seconds": 0.5}, ""),
-        ({"properties": property_named("agreement")}, {"properties": ("agreement",)}, ""),
+        ({"views": 1}, {"views": 1}),
+        ({"network": "lossy", "partition": "0,1/2,3@rounds=1-2"}, {"network": "lossy"}),
+        ({"max_seconds": -1}, {"max_seconds": 0}),
+        ({"max_seconds": 0.5}, {"max_seconds": 0.5}),
+        ({"properties": property_named("agreement")}, {"properties": ("agreement",)}),
     ],
 )
-def test_only_an_argument_without_effect_is_changed(named, options, warning, monkeypatch) -> None:
+def test_the_arguments_reach_the_search(named, options, monkeypatch) -> None:
     def search(request, *_, **__):
         values = vars(request.question) | vars(request.search)
         assert {name: values[name] for name in options} == options
@@ -41,7 +39,7 @@ def test_only_an_argument_without_effect_is_changed(named, options, warning, mon
         pytest.raises(KeyboardInterrupt),
     ):
         poqi.check(4, 1, **named)
-    assert [warning in str(said.message) for said in caught] == [True] * bool(warning)
+    assert not caught
 
 
 def test_a_wrong_property_is_refused() -> None:

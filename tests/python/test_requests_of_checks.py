@@ -3,6 +3,7 @@
 import shlex
 import warnings
 from contextlib import redirect_stderr
+from dataclasses import replace
 from decimal import Decimal
 from fractions import Fraction
 from io import StringIO
@@ -121,7 +122,11 @@ def check_both_ways(command: str, named: dict, options: str) -> None:
             assert main(shlex.split(line)) == 2
     else:
         assert type_in(line) == request
-        assert type_in(spell_command(request).removeprefix("poqi ")) == request
+        engine = getattr(request, "engine", "auto")
+        stated = request
+        if getattr(request, "members", None) is None:
+            stated = replace(request, question=request.question.without_defaults(engine))
+        assert type_in(spell_command(request).removeprefix("poqi ")) == stated
 
 
 @pytest.mark.parametrize("command", ARGUMENTS)
@@ -230,7 +235,7 @@ def test_no_command_has_a_users_property_or_a_limit_of_no_time() -> None:
     mine = property_named("agreement")._replace(name="mine")
     assert spell_command(call("check", 4, 1, mine)) == ""
     command = spell_command(call("check", 4, 1, max_seconds=0))
-    assert command == "poqi check -n 4 -f 1 --workers 1"
+    assert command == "poqi check -n 4 -f 1 --samples 2 --network rounds --workers 1"
 
 
 @pytest.mark.parametrize(
@@ -258,8 +263,10 @@ def test_the_unchanged_rules_lack_the_readings_and_share_the_time() -> None:
     typed = "-n 4 --reading quorum=majority -f 1 --reading=decide=obey --max-seconds 6"
     request = RuleComparisonRequest(type_in(f"check {typed}"), (*typed.split(), "--json"))
     with open_both_rules(request, 3) as (old, new):
-        assert " ".join(old.options) == "-n 4 -f 1 --max-seconds 6 --max-seconds 2.0"
-        assert " ".join(new.options) == f"{typed} --max-seconds 2.0"
+        added = "--samples 2 --network rounds --max-seconds 2.0"
+        assert " ".join(old.options) == f"-n 4 -f 1 --max-seconds 6 {added}"
+        assert " ".join(new.options) == f"{typed} {added}"
+        assert old.defaults == new.defaults == ["samples", "network"]
     with pytest.raises(CommandError, match="trace is not supported"):
         RuleComparisonRequest(type_in("check -n 4 -f 1 --trace out.json"), ())
 

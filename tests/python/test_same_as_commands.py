@@ -234,12 +234,12 @@ def test_an_error_names_arguments_and_not_options(named, message):
 
 
 @pytest.mark.parametrize(
-    "named", [{"profile": "hardened", "views": 1}, {"network": "lossy", "views": 1}]
+    ("named", "message"),
+    [({"profile": "hardened", "views": 1}, "views"), ({"network": "lossy"}, "losses=1")],
 )
-def test_what_only_the_function_took_still_gets_an_answer(named):
-    result, said = called(poqi.check, 4, 1, "agreement", max_seconds=0, **named)
-    assert result.verdicts == {"agreement": "undetermined"}
-    assert len(said) == 1
+def test_the_function_answers_no_other_question_than_the_one_asked(named, message):
+    with pytest.raises(ValueError, match=message):
+        poqi.check(4, 1, "agreement", max_seconds=0, **named)
 
 
 class Light(poqi.Process):

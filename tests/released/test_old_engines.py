@@ -38,9 +38,9 @@ def run(capsys):
 @pytest.mark.slow_after_first
 @SEARCHES
 def test_either_name_runs_the_same_search(name, former, network, printed, run) -> None:
+    check = CHECK.replace("asynchronous", network)
     new, old = (
-        json.loads(run(f"{CHECK} --network {network} --engine {one} --json", 0))["results"]
-        for one in (name, former)
+        json.loads(run(f"{check} --engine {one} --json", 0))["results"] for one in (name, former)
     )
     assert new == old
     assert new[0]["engine"] == former

@@ -28,9 +28,8 @@ from typing import NamedTuple
 
 from poqi_checker.budget import Budget
 from poqi_checker.instance import Instance, pattern_text
-from poqi_checker.poqi_protocol.abstraction.engine import list_attempts
+from poqi_checker.poqi_protocol.abstraction.engine import build_rules, list_attempts
 from poqi_checker.poqi_protocol.abstraction.search import OutdatedError
-from poqi_checker.poqi_protocol.abstraction.steps import UnsupportedError
 from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
 from poqi_checker.poqi_protocol.plain_search_in_rounds.engine import PlainSearchEngine
 from poqi_checker.poqi_protocol.plain_search_in_rounds.search import PlainSearchInRounds
@@ -42,6 +41,7 @@ from poqi_checker.poqi_protocol.planner.searches import (
     by_plain_search_in_rounds,
     by_views,
 )
+from poqi_checker.poqi_protocol.stand_ins.scan import UnsupportedError
 from poqi_checker.question import Question
 from poqi_core.history import EVERY_FACET, Facet
 from poqi_core.properties import Property, properties_for
@@ -132,7 +132,8 @@ def reach_plainly(case: Instance, facets: Facet = EVERY_FACET) -> Reached:
 def reach_abstractly(case: Instance) -> Reached | None:
     """Return what ``--abstract`` reaches, without the rewards; None if it steps aside."""
     with suppress(UnsupportedError):
-        for search in list_attempts([case], ABSTRACTED, EVERY_FACET & ~Facet.REWARDS):
+        rules = build_rules(case, ABSTRACTED)
+        for search in list_attempts([case], rules, EVERY_FACET & ~Facet.REWARDS):
             with suppress(OutdatedError):
                 return summarise(search, case)
     return None
@@ -172,14 +173,14 @@ def _list_differences(case: Instance, judged: Reached, *, with_abstract: bool) -
 
 
 def list_holding(question: Question, properties: Sequence[Property]) -> Iterator[str]:
-    """Ask each method by itself, without the random runs and the cross-check that back it up."""
+    """Ask each method by itself, without the random runs that back it up."""
     all_cases = {"predictions": None, "byzantine": question.placements[0]}
     asynchronous = {"network": "asynchronous"}
     for name, settle, options in (
         ("one node alone", by_one_node, all_cases),
         ("single views", by_single_views, all_cases),
-        ("the search by views", by_views, {}),
-        ("the asynchronous search by views", by_views, asynchronous),
+        ("the search by views", by_views, {"engine": "composed"}),
+        ("the asynchronous search by views", by_views, {"engine": "composed", **asynchronous}),
         ("the plain search", by_plain_search_in_rounds, {"engine": "full"}),
         ("--abstract", by_plain_search_in_rounds, {"engine": "full", "abstract": ABSTRACTED}),
         ("the reduced search", by_all_nodes, {"engine": "reduced"}),

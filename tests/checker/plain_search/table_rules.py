@@ -128,7 +128,6 @@ def follow(monkeypatch, pattern: str, *tables: str, **options) -> Instance:
     monkeypatch.setattr(published, "on_message", protocol.on_message)
     monkeypatch.setattr(published, "on_timer", protocol.on_event)
     monkeypatch.setattr(published, "timers", protocol.timers)
-    monkeypatch.setattr(plain_engine, "may_skip_ignored", lambda _: False)
     for search in plain_engine, plain_rounds:
         monkeypatch.setattr(search, "byzantine_messages", lambda _: lies)
     return case
@@ -148,7 +147,8 @@ def list_decisions(combinations: Iterable[Iterable[Record]]) -> set[tuple[int, .
 
 def state_in(rules: RoundRules, phase: int, place: int = 0) -> int:
     """Return the number of a node's state in ``phase``, before its sample."""
-    return rules.states.number(in_phase(rules.states.values[rules.start[place].state], phase))
+    state = in_phase(rules.states.values[rules.start[place].state], phase)
+    return rules.number_state(state) if hasattr(rules, "steps") else rules.states.number(state)
 
 
 def event_named(rules: RoundRules, name: str) -> int:

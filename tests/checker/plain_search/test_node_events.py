@@ -3,7 +3,8 @@
 import pytest
 
 from poqi_checker.budget import Budget, bounded_by
-from poqi_checker.poqi_protocol.all_nodes.node_events import NodeEvents, SharedRules
+from poqi_checker.poqi_protocol.all_nodes.node_events import NodeEvents
+from poqi_checker.poqi_protocol.all_nodes.shared_rules import SharedRules
 from poqi_core.messages.events import Sample
 from poqi_core.readings import SYNCHRONOUS
 from poqi_core.runs.faults_and_networks import CRASH, NONE
@@ -21,19 +22,16 @@ from tests.checker.reductions.test_plain_search_in_rounds import case_of
 
 
 class GivenPremise:
-    """Calls the ``stale`` events stale, skips the ``skipped`` lies, and notes what it is told."""
+    """Calls the ``stale`` events stale, and lets only the ``loud`` lies count."""
 
     def __init__(self) -> None:
-        self.stale, self.skipped, self.told = set(), set(), {}
+        self.stale, self.loud = set(), []
 
     def is_stale(self, state, event):
         return event in self.stale
 
-    def list_lies_to_try(self, state, lies):
-        return [lie for lie in lies if lie not in self.skipped]
-
-    def note_lie(self, state, lie, outputs):
-        self.told[state, lie] = outputs
+    def try_lies(self, state, lies):
+        return self.loud, {}
 
 
 def build_events(case, lies: str = "", premise=None) -> NodeEvents:
@@ -112,14 +110,11 @@ def test_a_node_drops_only_messages_that_are_stale_or_beyond_the_bounds(monkeypa
     assert list_kept(trying, 10) == list_kept(trusting, 10) == "long"
 
 
-def test_a_premise_chooses_the_lies_to_try_and_learns_their_outputs(monkeypatch) -> None:
+def test_a_premise_chooses_the_lies_that_count(monkeypatch) -> None:
     premise = GivenPremise()
     events = build_events(follow(monkeypatch, "A?", "0 x -> 1; 0 z -> 2"), "xyz", premise)
-    rules, state = events.rules, state_in(events.rules, 0)
-    *tried, skipped = (event_named(rules, lie) for lie in "xyz")
-    premise.skipped.add(skipped)
-    assert names(events, events.lies(state, signed=0)) == "x"
-    assert premise.told == {(state, lie): rules.effect(state, lie).outputs for lie in tried}
+    premise.loud = [event_named(events.rules, "x")]
+    assert names(events, events.lies(state_in(events.rules, 0), signed=0)) == "x"
 
 
 def test_the_step_of_each_lie_that_counts_is_known_afterwards(monkeypatch) -> None:

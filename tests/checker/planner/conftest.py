@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from poqi_checker.budget import check_budget
-from poqi_checker.poqi_protocol.planner import all_cases, notes
+from poqi_checker.poqi_protocol.planner import all_cases
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.search_by_views import conditions
 from poqi_checker.question import Question
@@ -43,6 +43,6 @@ def runs(monkeypatch, without_runs_with_copies) -> SimpleNamespace:
 def rules(monkeypatch) -> SimpleNamespace:
     """Let the tests of the rules say ``obstacle`` of searching one view at a time."""
     script = SimpleNamespace(obstacle=None)
-    for module in all_cases, conditions, notes:
+    for module in all_cases, conditions:
         monkeypatch.setattr(module, "obstacle_in_rules", lambda *_: script.obstacle)
     return script

@@ -108,7 +108,7 @@ def test_safety_is_vacuous_if_no_node_finishes_without_faults(record, reason, mo
     [(10, True, "holds"), (11, False, "holds"), (11, True, "undetermined")],
 )
 def test_edited_rules_hold_by_premises_only_up_to_ten_nodes(nodes, is_edited, verdict, monkeypatch):
-    with_safeguards(monkeypatch, proves_again=is_edited)
+    with_safeguards(monkeypatch, are_rules_edited=is_edited)
     answer = begun(asked("agreement,integrity", nodes=nodes))
     answer.take([replace(HOLDS, method=CheckMethod.COMPOSED)])
     answer.take([holding("integrity", method=CheckMethod.FULL)])

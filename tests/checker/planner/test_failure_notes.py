@@ -5,11 +5,10 @@ import pytest
 from poqi_checker.poqi_protocol.planner import notes
 from poqi_checker.poqi_protocol.planner.notes import failure_notes
 from poqi_checker.poqi_protocol.planner.proof import NOT_COVERED
-from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Obstacle, PropertyResult
+from poqi_checker.poqi_protocol.results.verdicts import Obstacle, PropertyResult
 from poqi_checker.poqi_protocol.search_of_evidence.engine import SAMPLES_INTERACT
 from poqi_checker.verdict import Verdict
-from poqi_core.readings import HARDENED, LITERAL
-from poqi_core.runs.faults_and_networks import SILENCE
+from poqi_core.readings import HARDENED
 from tests.checker.helpers.partial_answers import STEP, asked, found, holding
 
 ERRS = "with N=4 and f=1, node 0 errs"
@@ -83,29 +82,6 @@ def test_samples_that_interact_are_noted_if_a_search_followed(reason, states, co
     result = holding("agreement", obstacles=(Obstacle("the search of evidence", reason),))
     said = failure_notes(asked(), found(asked(), results=(result,), states=states))
     assert ["explored together" in note for note in said] == [True] * count
-
-
-@pytest.mark.parametrize(
-    ("question", "method", "is_noted"),
-    [
-        (asked("agreement,blame-soundness"), None, True),
-        (asked("blame-soundness"), None, False),
-        (asked(network="lossy"), None, True),
-        (asked(fault=SILENCE), None, False),
-        (asked("integrity", fault=SILENCE), None, False),
-        (asked("integrity", fault=SILENCE, samples=2), None, True),
-        (asked("integrity", LITERAL, samples=2), None, False),
-        (asked(nodes=5), CheckMethod.RANDOM_RUN, True),
-        (asked(nodes=6), CheckMethod.RANDOM_RUN, False),
-        (asked(nodes=6), None, True),
-    ],
-)
-def test_an_edit_is_noted_only_if_it_has_cost_a_search_by_views(question, method, is_noted, rules):
-    answer = found(question, results=(undetermined("agreement", method=method),))
-    assert not [*failure_notes(question, answer)]
-    rules.obstacle = "views leak"
-    said = [note.partition(", which")[0] for note in failure_notes(question, answer)]
-    assert said == ["views leak, so the reduced search explored all nodes at once"] * is_noted
 
 
 @pytest.mark.parametrize(

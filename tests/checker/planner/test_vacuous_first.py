@@ -58,7 +58,7 @@ def test_what_a_run_could_violate_is_not_answered_first(question) -> None:
 
 
 def test_edited_rules_are_examined(monkeypatch) -> None:
-    with_safeguards(monkeypatch, proves_again=True)
+    with_safeguards(monkeypatch, are_rules_edited=True)
     question = VACUOUS["validity"]
     assert not vacuous.is_vacuous(question, question.properties[0])
 

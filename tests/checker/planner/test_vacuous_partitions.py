@@ -85,7 +85,7 @@ def test_the_reason_is_the_partition_and_not_the_one_sample(name) -> None:
     ],
 )
 def test_edited_rules_get_their_proof_and_a_caveat(groups, method, is_noted, monkeypatch) -> None:
-    with_safeguards(monkeypatch, proves_again=True)
+    with_safeguards(monkeypatch, are_rules_edited=True)
     question = split(groups)
     assert not vacuous.is_vacuous(question, question.properties[0])
     partial = begun(question)

@@ -39,7 +39,7 @@ def code(monkeypatch) -> SimpleNamespace:
         monkeypatch.setattr(module, "proved_config", proved_config)
         monkeypatch.setattr(module, "holding_by_counts", by_counts)
     monkeypatch.setattr(termination, "missed_duty", lambda *_: code.duty)
-    edited = Safeguards(proves_again=True, attacks_first=True)
+    edited = Safeguards(are_rules_edited=True)
     monkeypatch.setattr(Safeguards, "of", lambda _: edited if code.is_edited else Safeguards())
     monkeypatch.setattr(proof, "sweep", lambda _, left, method: code.swept.extend(left.properties))
     return code

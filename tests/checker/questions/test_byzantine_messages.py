@@ -4,18 +4,24 @@ Without one of these lies, the checker could miss a violation.
 """
 
 from dataclasses import replace
+from fractions import Fraction
+from itertools import product
 from pathlib import Path
 from typing import get_args
 
 import pytest
 
 from poqi_checker.instance import Instance, parse_patterns
-from poqi_checker.poqi_protocol.adversary import byzantine
 from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
 from poqi_checker.poqi_protocol.assumptions.open_fields import QUOTED_REWARDS, list_open_fields
 from poqi_checker.question import Question
 from poqi_core.messages.events import Received
-from poqi_core.messages.message_types import EvidenceMessage, LabelMessage, Prepare, Relay
+from poqi_core.messages.message_types import (
+    EvidenceMessage,
+    LabelMessage,
+    PrePrepare,
+    Relay,
+)
 from poqi_core.readings import PAPER, PROFILES
 from tests.changed_cores import run_with
 from tests.checker.helpers.echo_repair import copy_with_repair
@@ -39,13 +45,16 @@ def test_a_liar_sends_every_kind_of_message(profile: str, kinds: tuple[type, ...
     assert sent == set(kinds)
 
 
-def has_right_author(case: Instance, lie: Received) -> bool:
-    """Return whether a node can send ``lie`` in its own name, or relay it as the primary's."""
-    message = lie.message
-    if not hasattr(message, "primary"):
-        return message.node == lie.sender
-    is_primarys = message.primary == case.config.primary(message.view)
-    return is_primarys and (message.primary == lie.sender or isinstance(message, Prepare))
+def list_next_proposals(case: Instance, quotes=(0,)) -> set[Received]:
+    """Return what each liar can propose in the first view that it leads beyond the bounds."""
+    config = case.config
+    views = range(case.last_view + 1, case.last_view + 1 + config.nodes)
+    samples = map(config.named, range(len(case.predicted)))
+    return {
+        Received(liar, PrePrepare(liar, label, view, Fraction(quote), sample))
+        for view, label, sample, quote in product(views, range(case.labels), samples, quotes)
+        if (liar := config.primary(view)) in case.byzantine
+    }
 
 
 def list_lies(case: Instance) -> set[Received]:
@@ -63,26 +72,14 @@ CASES = {
 @pytest.mark.parametrize("name", CASES)
 def test_the_lies_are_those_that_the_types_of_messages_allow(name: str) -> None:
     (case,) = CASES[name].instances()
-    assert list_lies(case) == {lie for lie in list_typed_lies(case) if has_right_author(case, lie)}
+    assert list_lies(case) == {*list_typed_lies(case), *list_next_proposals(case)}
 
 
 def test_lies_have_each_quote_if_the_rules_read_it() -> None:
     (case,) = CASES["two liars"].instances()
     case = replace(case, read_fields=frozenset(list_open_fields(case.config)))
     typed = list_typed_lies(case, QUOTED_REWARDS)
-    assert list_lies(case) == {lie for lie in typed if has_right_author(case, lie)}
-
-
-def test_lies_have_false_authors_if_the_rules_heed_them(monkeypatch) -> None:
-    """Left out is only a message whose primary is neither its sender nor that of its view."""
-    monkeypatch.setattr(byzantine, "ignores_impostors", lambda _: False)
-    (case,) = CASES["two liars"].instances()
-    assert list_lies(case) == {
-        lie
-        for lie in list_typed_lies(case)
-        if getattr(lie.message, "primary", lie.sender)
-        in (lie.sender, case.config.primary(lie.message.view))
-    }
+    assert list_lies(case) == {*typed, *list_next_proposals(case, QUOTED_REWARDS)}
 
 
 @pytest.mark.slow  # Starts Python with an edited copy of the core.

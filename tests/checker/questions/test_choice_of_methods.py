@@ -289,7 +289,7 @@ def test_without_lies_a_search_follows_a_refuted_proof(monkeypatch) -> None:
 @pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(("is_edited", "proved_at"), [(False, 4), (True, 4), (True, 5)])
 def test_edited_rules_hold_only_at_a_size_that_is_proved(is_edited, proved_at, monkeypatch) -> None:
-    with_safeguards(monkeypatch, proves_again=is_edited)
+    with_safeguards(monkeypatch, are_rules_edited=is_edited)
     monkeypatch.setattr(proof, "proved_config", lambda config: replace(config, nodes=proved_at))
     found = answer(asked("agreement", nodes=5), LIMITS)
     if is_edited and proved_at < 5:
@@ -313,7 +313,7 @@ def test_edited_rules_hold_only_at_a_size_that_is_proved(is_edited, proved_at, m
 def test_only_a_small_edited_broadcast_is_searched(
     is_edited, nodes, passes, method, monkeypatch
 ) -> None:
-    with_safeguards(monkeypatch, proves_again=is_edited)
+    with_safeguards(monkeypatch, are_rules_edited=is_edited)
     monkeypatch.setattr(proof, "broadcast_holds", lambda *_: passes)
     question = asked("agreement", readings=SYNCHRONOUS, nodes=nodes, network="rounds")
     assert answer(question, LIMITS).results[0].method is method

@@ -28,7 +28,7 @@ MAY_ASK = {
     "what names the code": "results/cache results/check_identity results/tested_in_ci",
     "tests and proofs that are kept under the code": "all_nodes/premises search_by_views/premises "
     "conformance/check conformance/shipped",
-    "what needs the places of the edits": "abstraction/any_sample abstraction/scan "
+    "what needs the places of the edits": "abstraction/any_sample stand_ins/scan "
     "assumptions/open_fields search_by_views/named_fields",
 }
 
@@ -71,13 +71,12 @@ def test_a_check_does_not_keep_the_decision_of_an_earlier_one(monkeypatch) -> No
     (before,) = answer(question, ONE_WORKER).results
     edit_harmlessly(monkeypatch)
     (after,) = answer(question, ONE_WORKER).results
-    assert before.method is after.method is CheckMethod.COMPOSED
-    assert (before.cross_check is None, after.cross_check is None) == (True, False)
+    assert (before.method, after.method) == (CheckMethod.COMPOSED, CheckMethod.REDUCED)
 
 
 def test_the_decision_is_no_part_of_a_question() -> None:
     question = asked()
-    decided = replace(question, decided=Safeguards(tests_holds=True))
+    decided = replace(question, decided=Safeguards(are_rules_edited=True))
     assert (decided, repr(decided)) == (question, repr(question))
     assert identify_check(decided) == identify_check(question)
     assert all(case.safeguards.are_rules_edited for case in decided.instances())

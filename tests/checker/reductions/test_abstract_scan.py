@@ -8,10 +8,10 @@ import pytest
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Budget
-from poqi_checker.poqi_protocol.abstraction import scan as abstract_scan
 from poqi_checker.poqi_protocol.abstraction.engine import AbstractEngine
 from poqi_checker.poqi_protocol.planner import unreached_edits
 from poqi_checker.poqi_protocol.results.verdicts import Status
+from poqi_checker.poqi_protocol.stand_ins import scan as abstract_scan
 from poqi_common import edited_lines
 from poqi_common.core_edits import edited_rules
 from poqi_core.node.state import EMPTY_LOG, NodeState, ViewLog

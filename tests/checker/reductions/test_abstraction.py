@@ -11,16 +11,14 @@ import pytest
 from poqi_checker.answer import answer
 from poqi_checker.budget import Budget, ExhaustedError, Limits
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.abstraction import engine as abstract_engine
-from poqi_checker.poqi_protocol.abstraction import scan as abstract_scan
 from poqi_checker.poqi_protocol.abstraction import steps as abstract_steps
-from poqi_checker.poqi_protocol.abstraction.engine import AbstractEngine, list_attempts
+from poqi_checker.poqi_protocol.abstraction.engine import AbstractEngine, build_rules, list_attempts
 from poqi_checker.poqi_protocol.abstraction.search import AbstractRules, OutdatedError
-from poqi_checker.poqi_protocol.abstraction.steps import UnsupportedError
-from poqi_checker.poqi_protocol.plain_search_in_rounds import engine as plain_engine
 from poqi_checker.poqi_protocol.plain_search_in_rounds.engine import PlainSearchEngine
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import Status
+from poqi_checker.poqi_protocol.stand_ins import scan as abstract_scan
+from poqi_checker.poqi_protocol.stand_ins.scan import UnsupportedError
 from poqi_checker.verdict import Verdict
 from poqi_common import edited_lines
 from poqi_core.history import EVERY_FACET, Facet
@@ -56,9 +54,7 @@ CONDITIONS = (
 
 @pytest.fixture(autouse=True)
 def known_premises(monkeypatch) -> None:
-    """Spare the tests of the premises, which would take most of the time; no edit breaks one."""
-    for module in plain_engine, abstract_engine:
-        monkeypatch.setattr(module, "may_skip_ignored", lambda _: True)
+    """Spare the comparison with the shipped core, which would take most of the time."""
     for module in abstract_scan, edited_lines:  # An edit in memory is scanned in any case.
         monkeypatch.setattr(module, "edited_rules", lambda: ())
 
@@ -77,7 +73,7 @@ def search_exactly(case: Instance, most_states: int | None = None) -> set:
 
 
 def search_abstractly(cases: list[Instance], fields) -> set:
-    attempts = list_attempts(cases, fields, WITHOUT_REWARDS)
+    attempts = list_attempts(cases, build_rules(cases[0], fields), WITHOUT_REWARDS)
     while True:
         with suppress(OutdatedError):
             return summarise(next(attempts), cases[0], Budget())
@@ -105,7 +101,7 @@ def test_quoted_rewards_add_transitions_only_if_the_rules_read_them() -> None:
     case = case_of("?AA,?AA", replace(PAPER, timeout="vote"), fault=BYZANTINE, adversary_labels=1)
 
     def count_transitions(case) -> int:
-        attempts = list_attempts([case], FIELDS, WITHOUT_REWARDS)
+        attempts = list_attempts([case], build_rules(case, FIELDS), WITHOUT_REWARDS)
         while True:
             with suppress(OutdatedError):
                 summarise(search := next(attempts), case, Budget())

@@ -254,7 +254,7 @@ def test_termination_does_not_hold_of_an_endless_exchange_in_ballots(monkeypatch
 
 @pytest.mark.slow
 def test_the_resends_of_hardened_are_no_endless_exchange(monkeypatch) -> None:
-    with_safeguards(monkeypatch, watches_steps=True)
+    with_safeguards(monkeypatch, are_rules_edited=True)
     for options in {}, {"network": "lossy", "losses": 2, "ballots": 4}:
         assert search(in_ballots(**options)) is Status.HOLDS
 

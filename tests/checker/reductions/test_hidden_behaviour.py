@@ -98,7 +98,7 @@ def test_the_shipped_rules_stay_within_the_default_views(readings, monkeypatch) 
     assert max(state.view - state.opened for state in states) == bounds.views - 1
     assert all(map(bounds.run("", ()).is_within_limits, states))
     # A check of the shipped rules also leaves out the rare states in this test.
-    with_safeguards(monkeypatch, tries_everything=True)
+    with_safeguards(monkeypatch, are_rules_edited=True)
     assert ignored_events_have_no_effect.__wrapped__.__wrapped__(bounds.config)
 
 
@@ -209,7 +209,7 @@ def test_ctrl_c_leaves_no_untested_holds(monkeypatch) -> None:
     def interrupt(question):
         raise KeyboardInterrupt
 
-    with_safeguards(monkeypatch, tests_holds=True)
+    with_safeguards(monkeypatch, are_rules_edited=True)
     monkeypatch.setattr(hidden_behaviour, "list_tested_bounds", interrupt)
     partial = begun(asked())
     partial.take([holding("agreement")])

@@ -13,10 +13,11 @@ import pytest
 
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
-from poqi_checker.poqi_protocol.abstraction.steps import AbstractSteps, apply_writes
+from poqi_checker.poqi_protocol.abstraction.steps import AbstractSteps
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.vacuity import by_bounds
 from poqi_checker.poqi_protocol.search_by_views.named_fields import find_named_field
+from poqi_checker.poqi_protocol.stand_ins.state import apply_writes
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_core.config import Config
@@ -183,9 +184,7 @@ def test_a_step_passes_on_each_value_of_a_pool(write: str, monkeypatch) -> None:
         def take(state, number, event):
             flat = state + state.log
             found = steps.find_transition(state, steps.encode(enumerate(flat)), number, event)
-            return [
-                (apply_writes(flat, one.writes, type(state)), one.outputs) for one in found.branches
-            ]
+            return [(apply_writes(state, one.writes), one.outputs) for one in found.branches]
 
         first = steps.lift(start)
         results = [one for n in range(3) for one in take(first, n, Sample(0, n))]

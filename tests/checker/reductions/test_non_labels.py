@@ -59,7 +59,7 @@ def list_lies() -> list:
 
 
 def test_the_shipped_validation_refuses_them(monkeypatch) -> None:
-    assert list_sent_non_labels(CONFIG, Safeguards(tries_everything=True)) == []
+    assert list_sent_non_labels(CONFIG, Safeguards(are_rules_edited=True)) == []
     shipped = list_lies()
     harmless(monkeypatch)
     assert list_lies() == shipped
@@ -90,7 +90,7 @@ def test_a_lie_may_need_two_of_them(monkeypatch) -> None:
 
 def test_the_shipped_rules_are_spared_the_question(monkeypatch) -> None:
     accept(monkeypatch, "message.final is None")
-    assert list_sent_non_labels(CONFIG, Safeguards(tries_everything=True)) == [-1, None]
+    assert list_sent_non_labels(CONFIG, Safeguards(are_rules_edited=True)) == [-1, None]
     assert list_sent_non_labels(CONFIG, Safeguards()) == []
 
 

@@ -22,7 +22,7 @@ from poqi_core.step import step
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked
 from tests.checker.helpers.safeguards import obstacle_to_views
-from tests.checker.helpers.unsafe_edits import before_counting, decide_on_three_labels, harmless
+from tests.checker.helpers.unsafe_edits import before_counting, harmless
 from tests.checker.reductions.test_ordered_search import reach
 
 CONFIG = Config(4, 1, PAPER, 1)
@@ -94,7 +94,6 @@ def test_no_method_goes_by_views_without_a_premise(broken, monkeypatch) -> None:
     [
         *((skipped_by_reduced, name) for name in [*OF_VOTES.split(), "counts_signers"]),
         (ordered_states, "lets_votes_wait"),
-        *((lies, name) for name in ("ignores_impostors", "heeds_other_views")),
     ],
 )
 def test_a_shortcut_steps_aside_without_its_premise(shortcut, broken, monkeypatch) -> None:
@@ -102,6 +101,14 @@ def test_a_shortcut_steps_aside_without_its_premise(shortcut, broken, monkeypatc
     usual = shortcut()
     only_fails(monkeypatch, broken)
     assert shortcut() != usual
+
+
+@pytest.mark.parametrize("broken", MET)
+def test_no_test_decides_what_liars_send(broken, monkeypatch) -> None:
+    only_fails(monkeypatch, None)
+    usual = lies()
+    only_fails(monkeypatch, broken)
+    assert lies() == usual
 
 
 @pytest.mark.slow
@@ -132,27 +139,6 @@ def test_the_reduced_search_postpones_only_a_count(line, monkeypatch) -> None:
     system = PoqiSystem(*asked(case="AAA?").instances(), lets_votes_wait=True)
     state, _ = step(CONFIG, initial(CONFIG, 1), Sample(0, 0))
     assert (system.step(1, state, PossibleEvent(liars_commit(), None)) is None) == (line == "pass")
-
-
-def count_as_objection(monkeypatch) -> None:
-    before_counting(monkeypatch, "commit", MORE_THAN_A_COUNT[0])
-
-
-def decide_on_a_proposal(monkeypatch) -> None:
-    new = "if len(node.log.commits) == 2:\n        return _decide(node, 2)\n    agrees ="
-    edit(monkeypatch, published, "on_preprepare", "agrees =", new)
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    "change", [count_as_objection, decide_on_three_labels, decide_on_a_proposal]
-)
-def test_the_ordered_search_loses_no_record_of_edited_rules(change, monkeypatch) -> None:
-    cases = [*asked(nodes=3, case="AB?", views=1).instances()]
-    shipped = reach(cases)[0]
-    change(monkeypatch)
-    only_fails(monkeypatch, None)  # As if the random tests had missed the edit.
-    assert reach(cases)[0] == reach(cases, reduces=False)[0] != shipped
 
 
 @pytest.mark.slow

@@ -182,6 +182,7 @@ def test_in_rounds_composed_views_never_contradict_the_engine_for_rounds() -> No
 def test_questions_that_composed_views_cannot_answer_are_refused(
     options: str, message: str
 ) -> None:
+    samples = "" if "--samples" in options else "--samples 1"
     assert message in refusal(
-        f"-n 4 -f 1 --samples 1 --network asynchronous --engine views {options}"
+        f"-n 4 -f 1 {samples} --network asynchronous --engine views {options}"
     )

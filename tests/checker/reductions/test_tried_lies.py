@@ -3,7 +3,8 @@
 from itertools import islice
 
 from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
-from poqi_checker.poqi_protocol.all_nodes.node_events import NodeEvents, SharedRules
+from poqi_checker.poqi_protocol.all_nodes.node_events import NodeEvents
+from poqi_checker.poqi_protocol.all_nodes.shared_rules import SharedRules
 from poqi_checker.poqi_protocol.all_nodes.skipped_events import premise_of
 from poqi_checker.poqi_protocol.all_nodes.system import PoqiSystem
 from poqi_core.messages.events import Sample

@@ -49,9 +49,9 @@ def checks(monkeypatch, capsys) -> list:
     monkeypatch.setattr(sizes, "answer", answer)
     monkeypatch.setattr(question_report, "failure_notes", lambda *_, **__: ())
     # A real search has already tested these premises of the rules, which takes seconds.
-    for premise in "ignored_events_have_no_effect", "compares_labels", "ignores_impostors":
+    for premise in "ignored_events_have_no_effect", "compares_labels":
         monkeypatch.setattr(trust, premise, lambda _: True)
-    monkeypatch.setattr(trust, "rests_on_views", lambda *_: False)
+    monkeypatch.setattr(trust, "BY_VIEWS", SimpleNamespace(applies=lambda *_: False))
     handler = signal.getsignal(signal.SIGINT)
     yield calls
     signal.signal(signal.SIGINT, handler)

@@ -22,7 +22,7 @@ IGNORED, LABELS, VOTES = (
     "labels can be renamed",
     "liars' votes can wait",
 )
-LIES = "quoted rewards are ignored", "forged senders are ignored"
+LIES = QUOTES, SENDERS = "quoted rewards are ignored", "forged senders are ignored"
 UNSEARCHED = "lies that are too early for every node"
 
 PREMISES = "ignored_events_have_no_effect", "compares_labels", "can_postpone_votes"
@@ -30,7 +30,7 @@ PREMISES = "ignored_events_have_no_effect", "compares_labels", "can_postpone_vot
 
 @pytest.fixture(autouse=True)
 def _without_tests_of_the_rules(monkeypatch) -> None:
-    for name in *PREMISES, "ignores_impostors":
+    for name in PREMISES:
         monkeypatch.setattr(trust, name, lambda _: True)
     monkeypatch.setattr(Scope, "assumes_agreement", False)
     monkeypatch.setattr(scope_text, "only_tested_of_the_code", lambda _: Premise("the code"))
@@ -54,10 +54,10 @@ def only_tested(scope: Scope) -> list[str]:
     [
         *as_slow((held(CheckMethod.PROOF, HARDENED), ["the code"])),  # The table needs the proof.
         (held(CheckMethod.SINGLE_VIEWS), [*VIEWS, *LIES]),
-        (held(CheckMethod.STATE_SETS, network="rounds"), [IGNORED, LABELS, *LIES]),
-        (held(CheckMethod.FULL, case="AAB?", fault=SILENCE), [IGNORED]),
-        (held(CheckMethod.REDUCED, engine="reduced"), [IGNORED, LABELS, VOTES, *LIES]),
-        (held(CheckMethod.REDUCED, engine="reduced", network="rounds"), [IGNORED, LABELS, *LIES]),
+        (held(CheckMethod.STATE_SETS, network="rounds"), [LABELS, QUOTES]),
+        (held(CheckMethod.FAST, case="AAB?", fault=SILENCE), [IGNORED]),
+        (held(CheckMethod.REDUCED, engine="reduced"), [LABELS, VOTES, SENDERS, QUOTES]),
+        (held(CheckMethod.REDUCED, engine="reduced", network="rounds"), [LABELS, QUOTES]),
     ],
 )
 def test_the_one_sentence_leads_to_the_premises_of_each_method(scope, premises) -> None:
@@ -73,7 +73,7 @@ def test_the_ordered_search_says_which_lies_it_leaves_out() -> None:
         f"Not searched, only sampled: {UNSEARCHED}.",
         trust.summarize_trust(),
     ]
-    assert only_tested(scope) == [IGNORED, LABELS, VOTES, *LIES]
+    assert only_tested(scope) == [IGNORED, LABELS, VOTES, SENDERS, QUOTES]
     assert dict(scope_text.list_limits(scope))["only sampled"] == UNSEARCHED
     assert UNSEARCHED in " ".join(scope_text.tabulate_scope(scope).split())
     violated = replace(scope.answer.results[0], verdict=Verdict.VIOLATED)
@@ -88,9 +88,7 @@ def test_the_ordered_search_says_which_lies_it_leaves_out() -> None:
 def test_a_shortcut_that_the_rules_forbid_is_not_trusted(monkeypatch) -> None:
     for name in PREMISES:
         monkeypatch.setattr(trust, name, lambda _: False)
-    with_safeguards(monkeypatch, are_rules_edited=True, watches_steps=True)
-    scope = held(CheckMethod.REDUCED, engine="reduced")
-    assert only_tested(scope) == ["forged senders are ignored"]
+    assert only_tested(held(CheckMethod.REDUCED, engine="reduced")) == [QUOTES]
 
 
 def test_beside_another_method_the_premises_name_theirs() -> None:
@@ -106,13 +104,11 @@ def test_beside_another_method_the_premises_name_theirs() -> None:
 def test_verbose_names_what_was_watched_of_edited_rules(monkeypatch) -> None:
     scope = held(CheckMethod.STATE_SETS, network="rounds")
     assert "watched" not in scope_text.tabulate_scope(scope)
-    with_safeguards(monkeypatch, are_rules_edited=True, watches_steps=True)
+    with_safeguards(monkeypatch, are_rules_edited=True)
     shown = " ".join(scope_text.tabulate_scope(scope).split())
-    watched = Given.FIELDS, Given.TYPES, Given.TIMERS, Given.COPIES, Given.BOUNDS
-    assert f"watched {'; '.join(one.statement for one in watched)} trusted" in shown
+    watched = Given.FIELDS, Given.READS, Given.TYPES, Given.TIMERS, Given.COPIES, Given.BOUNDS
+    assert f"watched {'; '.join(one.statement for one in watched)} " in shown
     assert Given.QUOTES.statement not in shown
     without_lies = held(CheckMethod.FULL, case="AAB?", fault=SILENCE, views=1)
-    assert (
-        trust.describe_watched(without_lies) == f"{Given.TYPES.statement}; {Given.TIMERS.statement}"
-    )
+    assert trust.describe_watched(without_lies) == "; ".join(one.statement for one in watched[1:4])
     assert trust.describe_watched(held(CheckMethod.PROOF, HARDENED)) == ""

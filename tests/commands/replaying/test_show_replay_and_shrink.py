@@ -110,7 +110,7 @@ class TestShow:
         path.write_text(text.replace('"command": ""', '"command": "poqi check -n 4"'))
         assert main(["show", str(path)]) == 0
         out = capsys.readouterr().out
-        assert "  found by    poqi check -n 4\n" in out
+        assert "  found by    poqi check -n 4 --samples 1 --network asynchronous\n" in out
         assert "\n\nChecked for one sample.\n\n   1  " in out
 
     @pytest.mark.parametrize("labels", [(0, 0, 0, 0), (0, 1, 2, 3)])

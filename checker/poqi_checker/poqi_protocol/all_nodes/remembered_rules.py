@@ -75,9 +75,10 @@ class RememberedRules(SharedRules):
         for number, state in enumerate(real):
             self._codes[number] = code = self.steps.encode(enumerate(flatten(state)))
             self._numbers[code] = number
-        self.start = [NodeInRound(self._number(self.steps.lift(state))) for state in real]
+        self.start = [NodeInRound(self.number_state(self.steps.lift(state))) for state in real]
 
-    def _number(self, state: NodeState) -> int:
+    def number_state(self, state: NodeState) -> int:
+        """Return the number of ``state``, which ``states`` cannot give without its code."""
         code = self.steps.encode(enumerate(flatten(state)))
         return self._numbers[code] if code in self._numbers else self._add_state(state, code)
 

@@ -28,21 +28,30 @@ def _refuse_whole_state(*_: object) -> NoReturn:
     raise UnsupportedError(Status.USES_WHOLE_STATE)
 
 
-class StandIn:
+class _WithFields:
+    """An object with a dictionary, in which Python finds a field without calling any code."""
+
+    _fields_so_far: dict[str, Hashable]
+
+
+_WithFields._fields_so_far = vars(_WithFields)["__dict__"]  # A stand-in refuses the usual name.
+
+
+class StandIn(_WithFields):
     """A stand-in for a state or a log.  It has no value of its own, so no read can go unnoticed.
 
     Its dictionary has the fields that are written, and those that were read before.
     """
 
-    __slots__ = ("__dict__", "_kind", "_read", "_written")
+    __slots__ = ("_kind", "_read", "_written")
 
     def __init__(self, kind: type, read: Reader, written: dict[str, Hashable]) -> None:
         self._kind, self._read, self._written = kind, read, written
-        self.__dict__ = written.copy()
+        self._fields_so_far = written.copy()
 
     def __getattr__(self, name: str) -> Hashable:
         if (place := PLACES[self._kind].get(name)) is not None:
-            value = self.__dict__[name] = self._read(place)
+            value = self._fields_so_far[name] = self._read(place)
             return value
         # A property or a method of the class reads its fields through the stand-in, too.
         member = vars(self._kind)[name] if name in vars(self._kind) else _refuse_whole_state()
@@ -51,10 +60,10 @@ class StandIn:
 
     def _replace(self, **fields: Hashable) -> "StandIn":
         other = StandIn(self._kind, self._read, self._written | fields)
-        other.__dict__ = self.__dict__ | fields
+        other._fields_so_far = self._fields_so_far | fields
         return other
 
-    __class__ = property(_refuse_whole_state)
+    __class__ = __dict__ = property(_refuse_whole_state)
 
 
 refuse_other_uses(StandIn, Status.USES_WHOLE_STATE)
