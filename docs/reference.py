@@ -3,11 +3,13 @@
 python docs/reference.py
 """
 
+import argparse
 import ast
 import inspect
 import re
 from collections import defaultdict
 from collections.abc import Callable, Iterator
+from copy import copy
 from functools import cache, partial
 from importlib import import_module
 from itertools import pairwise
@@ -15,7 +17,7 @@ from pathlib import Path
 from textwrap import wrap
 
 from poqi.commands import COMMANDS, module_of
-from poqi.help import Parser
+from poqi.help import Parser, _Formatter
 from poqi_checker.poqi_protocol.assumptions.givens import Given
 
 ROOT = Path(__file__).parent.parent
@@ -79,6 +81,15 @@ _FURTHER_EXAMPLES = re.compile(r"^([Ee]xamples:\n(?:  .*\n){2})(?:  .*\n)+", re.
 """Pattern for the examples of a command if there are more than two; the guides have such ones."""
 
 
+class _SameFormatter(_Formatter):
+    """The same help in every Python; before 3.13, each spelling of an option repeats its value."""
+
+    def _format_action_invocation(self, action: argparse.Action) -> str:
+        last = copy(action)
+        last.option_strings = action.option_strings[-1:]
+        return ", ".join([*action.option_strings[:-1], super()._format_action_invocation(last)])
+
+
 def commands(of_cluster: bool) -> str:
     """Return the page that has the help of the cluster's commands, or of all others."""
     parts = [
@@ -95,6 +106,7 @@ def commands(of_cluster: bool) -> str:
             continue
         module = module_of(name)
         parser = Parser(f"poqi {name}", module.__doc__ or "", 100)
+        parser.formatter_class = lambda prog: _SameFormatter(prog, 2, 30, 100)
         module.configure(parser)
         shown = _without_repeats(parser.format_whole_help(), name, first_with)
         if name != "cluster approve":  # Its text explains each example.
@@ -124,7 +136,7 @@ def _without_repeats(help_text: str, command: str, first_with: dict[str, str]) -
             if first == command or "--json" in option:
                 lines.append(option)
             else:
-                repeated[first].append(option.split()[0])
+                repeated[first].append(option.split()[0].rstrip(","))
         for first, names in repeated.items():
             text = f"as for poqi {first}: {' '.join(names)}"
             lines += wrap(
@@ -292,10 +304,11 @@ a check's shortcuts, and what it has watched, in the same words.
 A *watched* statement is checked in every step that the search takes. A *tested* one is tried
 on [random events](reductions.md#only-tested), which can miss a rare state.
 
-For edits of the published protocol, the plain and the reduced search take no shortcut whose premise
-is only tested. Any other `holds` of such rules says `premises only tested`. The scope names
-[the list of lies](reductions.md#the-limits-of-every-search), so the tests of scores, forged senders
-and further lies are only alarms for what lies beyond it. Every method needs a pure `step`.
+By default, an edit of the published protocol gets the plain or the reduced search, with no shortcut
+whose premise is only tested. With `--engine views` or `--abstract`, its `holds` says `premises only
+tested`. The scope names [the list of lies](reductions.md#the-limits-of-every-search), so the tests
+of scores and further lies are only alarms for what lies beyond it.
+Every method needs a pure `step`.
 
 | taken as given | by which searches | how that is checked | if it is false |
 | --- | --- | --- | --- |"""
