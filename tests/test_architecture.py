@@ -60,9 +60,9 @@ ORDER = {
     "poqi_common": "",
     "poqi_traces": "itf shrinking counterfactuals text drawings custom tla",
     "poqi_checker": "safeguards engine symbolic separate_views question poqi_protocol answer",
-    "poqi_checker.poqi_protocol": "results assumptions adversary all_nodes plain_search_in_rounds "
-    "abstraction ordered_search search_by_views conformance proofs search_of_evidence planner "
-    "analyses",
+    "poqi_checker.poqi_protocol": "results assumptions adversary stand_ins all_nodes "
+    "plain_search_in_rounds abstraction ordered_search search_by_views conformance proofs "
+    "search_of_evidence planner analyses",
     "poqi_custom": "engine processes network steps properties runs search fuzzing proof effort "
     "saving regression protocol membership examples",
     "poqi_runner": "errors arrays provenance numpy_files votes simulation voting paper",
@@ -175,12 +175,13 @@ PLAIN_SEARCH = "poqi_checker.poqi_protocol.plain_search_in_rounds"
 def test_the_plain_search_can_be_read_by_itself() -> None:
     """The head of the folder numbers the files of the search, which import little else."""
     numbered = re.findall(r"^\d\. :mod:`(.+?)`", import_module(PLAIN_SEARCH).__doc__, re.M)
-    modules = [resolve_name(name, PLAIN_SEARCH) for name in numbered]
+    # The rules of a round, through which the search calls ``step``, must import as little.
+    modules = {resolve_name(name, PLAIN_SEARCH) for name in (*numbered, "..all_nodes.shared_rules")}
     allowed = *modules, "poqi_core", "poqi_checker.instance", "poqi_checker.budget"
     prefixes = tuple(f"{module}." for module in (*allowed, "poqi_traces.effects"))
     files = {folder(module).with_suffix(".py").relative_to(ROOT) for module in modules}
     ours = [one for one in imports_of("poqi_checker") if one.path in files and one.top in PACKAGES]
-    assert len({found.path for found in ours}) == 6
+    assert len({found.path for found in ours}) == 7
     assert [found for found in ours if not f"{found.module}.".startswith(prefixes)] == []
 
 
