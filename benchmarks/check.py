@@ -32,6 +32,7 @@ questions that are an option or two away from it, and counts those that end with
 import argparse
 import json
 import os
+import shutil
 import subprocess
 import sys
 from collections.abc import Sequence
@@ -205,6 +206,14 @@ def time_command(python: str, arguments: str, folder: str) -> Timing:
 def compile_bytecode(python: str, arguments: str, folder: str) -> None:
     """Warm the bytecode cache, as an installed command would have one."""
     time_command(python, f"{arguments.split()[0]} --help", folder)
+
+
+def copy_core(python: str, folder: str) -> Path:
+    """Copy the ``poqi_core`` of ``python`` to ``folder``, whose commands then run that copy."""
+    core, where = Path(folder, "poqi_core"), "import poqi_core; print(poqi_core.__path__[0])"
+    shipped = subprocess.check_output([python, "-c", where], cwd=folder, text=True).strip()
+    shutil.copytree(shipped, core, ignore=shutil.ignore_patterns("__pycache__"))
+    return core
 
 
 def time_commands(commands: Sequence[str]) -> None:

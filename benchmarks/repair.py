@@ -15,7 +15,6 @@ cases also tests its premises only once.  With ``--all-cases``, it compares that
 
 import argparse
 import json
-import shutil
 import subprocess
 import sys
 from collections.abc import Sequence
@@ -23,11 +22,14 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import NamedTuple
 
-from check import REFERENCE, Timing, measure_first_time, time_command
+from check import REFERENCE, Timing, copy_core, measure_first_time, time_command
 
 PATCH = Path(__file__).resolve().parents[1] / "docs" / "guide" / "repair.patch"
 
-CHECK = "check -n 4 -f 1 --reading timeout=vote --reading own_vote=returned --workers 1 --json"
+CHECK = (
+    "check -n 4 -f 1 --network rounds --reading timeout=vote --reading own_vote=returned "
+    "--workers 1 --json"
+)
 
 OF_THE_REPAIR = "--abstract rewards,heard,sample --property agreement,total-order,termination"
 
@@ -59,9 +61,7 @@ ABLATIONS = (
 
 def build_core(folder: str, ablation: Ablation | None, python: str = sys.executable) -> None:
     """Put the repaired core of ``python`` into ``folder``, without the rule of ``ablation``."""
-    core, where = Path(folder, "poqi_core"), "import poqi_core; print(poqi_core.__path__[0])"
-    shipped = subprocess.check_output([python, "-c", where], cwd=folder, text=True).strip()
-    shutil.copytree(shipped, core, ignore=shutil.ignore_patterns("__pycache__"))
+    core = copy_core(python, folder)
     subprocess.run(["git", "apply", str(PATCH)], cwd=folder, check=True)
     if ablation is not None:
         rules = core / "protocols" / "published.py"
@@ -86,7 +86,7 @@ def measure(ablation: Ablation | None) -> bool:
         found = ", ".join(f"{one['property']} {one['summary']}" for one in report["results"])
         if ablation is None:
             is_within = timing.cpu <= MOST_UNITS * unit and timing.mebibytes <= MOST_MEBIBYTES
-            is_right = holds(timing) and is_within and report["instances_finished"] == 16
+            is_right = holds(timing) and is_within and report["instances_finished"] == 32
         else:
             is_right = report["verdict"] == "violated" and replays(folder)
     cells = f"{unit:8.1f}{timing.cpu:8.0f}{timing.cpu / unit:7.0f}{report['states']:9,}"
