@@ -172,11 +172,17 @@ def test_files_of_ones_own_give_the_figures_of_the_bundled_models(clone, capsys)
 
 @pytest.mark.slow
 def test_changing_a_rule(clone) -> None:
+    case = "--predictions 'A?AB,B?BB'"
     smaller = (
-        Smaller("--engine plain", "--engine plain --predictions 'A?AB,B?BB'", VERDICTS),
-        Smaller("--labels 3", "--predictions '?ABC,?AAA'", r"^agreement +violated|^Each node .*"),
+        Smaller(
+            "--property agreement",
+            f"--property agreement {case}",
+            r"^agreement +violated in|steps +holds|^1 verdict changed|^Your rules may.*",
+        ),
+        Smaller("--coverage", f"--coverage {case}", r"^[a-z-]+ +0  III.*"),
+        Smaller("--labels 3", "--predictions '?ABC,?AAB'", r"^agreement +violated|^Each node .*"),
     )
-    assert follow(RULES, smaller) == [1, 1, 0, 0, 1, 0]
+    assert follow(RULES, smaller) == [1, 1, 0, 1, 0]
     assert is_unedited()
 
 
