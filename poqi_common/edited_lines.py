@@ -8,6 +8,7 @@ removed leaves no line, and neither does an edit outside functions, such as that
 import sys
 from collections.abc import Callable, Container, Iterator, Mapping
 from contextlib import contextmanager, suppress
+from functools import cache
 from pathlib import Path
 from types import CodeType, FrameType, FunctionType, MappingProxyType, ModuleType
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias
@@ -15,6 +16,7 @@ from typing import TYPE_CHECKING, NamedTuple, TypeAlias
 from poqi_common import source
 from poqi_common.core_edits import edited_rules, read_shipped_digests
 from poqi_common.syntax_digests import find_new_statements, outline_function, read_outline
+from poqi_common.tracing import tracing_calls
 
 if TYPE_CHECKING:
     from _typeshed import TraceFunction
@@ -86,6 +88,7 @@ class LineWatch:
         self,
         tell: Callable[[FrameType], bool] | None = None,
         followers: Mapping[int, Follower] = MappingProxyType({}),
+        is_exempt: Callable[[FrameType], bool] | None = None,
     ) -> Iterator[None]:
         """Count the lines that the block executes, also in functions with an ``lru_cache``.
 
@@ -93,7 +96,7 @@ class LineWatch:
         False if it needs no further call of that code, which it must then keep alive.
 
         ``followers`` maps the identity of some code to what gets each event inside it.  ``tell``
-        may add to them.
+        may add to them.  ``is_exempt`` accepts the calls whose code can never be of interest.
         """
         left, done = self._left_by_id, self._done
 
@@ -120,12 +123,8 @@ class LineWatch:
 
         for empty_cache in self._caches:
             empty_cache()
-        debugger = sys.gettrace()
-        sys.settrace(on_call)
-        try:
+        with tracing_calls(on_call, is_exempt):
             yield
-        finally:
-            sys.settrace(debugger)
 
 
 def _list_modules() -> Iterator[tuple[str, ModuleType]]:
@@ -177,6 +176,7 @@ def _find_edited_lines(function: FunctionType, shipped_outline: str) -> set[int]
     return lines
 
 
+@cache
 def name_file(file: str) -> str:
     """Return the path of a file of the core from ``poqi_core/`` on; any other stays as it is."""
     folder = Path(sys.modules[_CORE].__path__[0])

@@ -175,8 +175,7 @@ PLAIN_SEARCH = "poqi_checker.poqi_protocol.plain_search_in_rounds"
 def test_the_plain_search_can_be_read_by_itself() -> None:
     """The head of the folder numbers the files of the search, which import little else."""
     numbered = re.findall(r"^\d\. :mod:`(.+?)`", import_module(PLAIN_SEARCH).__doc__, re.M)
-    # The rules of a round, through which the search calls ``step``, must import as little.
-    modules = {resolve_name(name, PLAIN_SEARCH) for name in (*numbered, "..all_nodes.shared_rules")}
+    modules = {resolve_name(name, PLAIN_SEARCH) for name in numbered}
     allowed = *modules, "poqi_core", "poqi_checker.instance", "poqi_checker.budget"
     prefixes = tuple(f"{module}." for module in (*allowed, "poqi_traces.effects"))
     files = {folder(module).with_suffix(".py").relative_to(ROOT) for module in modules}

@@ -39,8 +39,8 @@ bounds.  No run is *endless* if a node sends only when its state changes, and ca
 earlier state.
 
 **What is trusted.**  Every lie that the caller lists, and every due message, is tried in every
-state.  It counts if it changes the state, or makes the node send or record something.  Only for the
-shipped rules does the caller pass a premise by which some are skipped.  What remains is in
+state.  It counts if it changes the state, or makes the node send or record something.  A step may come
+from the caller's memory (:mod:`..stand_ins.step_memory`).  What remains is in
 ``docs/design/givens.md``: above all, that ``step`` is pure, and that the list has every lie that
 matters.  The search keeps one of several equal messages; :mod:`..all_nodes.equal_messages` tries
 whether that matters.

@@ -17,13 +17,11 @@ from functools import cache
 from itertools import chain, groupby, islice
 from operator import itemgetter
 from random import Random
-from traceback import walk_tb
 
 from poqi_checker.budget import Budget, ExhaustedError, Resource, bounded_by
 from poqi_checker.instance import Instance, is_renaming
 from poqi_checker.poqi_protocol.adversary.player import (
     Player,
-    RuleRaisesError,
     Watcher,
     checked_step,
     watching_steps,
@@ -56,7 +54,6 @@ from poqi_core.messages.events import Event, Received, Sample
 from poqi_core.node.state import NodeState, awaited_sample
 from poqi_core.protocols.running_timers import duration, running_timers
 from poqi_core.runs.run import Run
-from poqi_core.step import step
 
 WORK = 1_000_000
 """The work of the plain search; with four nodes and one sample, enough for a few cases."""
@@ -170,7 +167,7 @@ class _TracedRuns:
         self.searched = SearchedCases(question.samples, 0, question.instances_count)
         for case in _list_cases(question):
             search = engine.build_search(replace(case, may_go_back=True), Facet(0))
-            with suppress(ExhaustedError), bounded_by(budget), _blaming_rules():
+            with suppress(ExhaustedError), bounded_by(budget):
                 for _ in search.explore(budget):
                     pass
                 self.searched = self.searched._replace(finished=self.searched.finished + 1)
@@ -256,14 +253,3 @@ def _within_limits(answer: PartialAnswer, activity: str) -> Iterator[Budget]:
             yield budget
         except KeyboardInterrupt:
             budget.stop(Resource.CTRL_C)
-
-
-@contextmanager
-def _blaming_rules() -> Iterator[None]:
-    """Turn an exception that an edited rule raises in a search into the user's error."""
-    try:
-        yield
-    except Exception as error:
-        if all(frame.f_code is not step.__code__ for frame, _ in walk_tb(error.__traceback__)):
-            raise
-        raise RuleRaisesError.of(error) from error

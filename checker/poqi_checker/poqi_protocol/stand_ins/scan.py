@@ -32,7 +32,7 @@ from poqi_checker.poqi_protocol.results.unreached_lines import watch_edited_line
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_common import source
 from poqi_common.core_edits import edited_rules, read_shipped_digests
-from poqi_common.edited_lines import Follower, name_file
+from poqi_common.edited_lines import Follower, LineWatch, name_file
 from poqi_core.node.node_in_step import Node
 
 _StandIn = TypeVar("_StandIn")
@@ -48,7 +48,7 @@ _NEVER_REFUSED = {
 }
 _PLAIN = ast.Name, ast.Constant, ast.Attribute, ast.Subscript, ast.UnaryOp, ast.USub, ast.Load
 """The parts of an expression that can be evaluated once more."""
-_NO_RULES = "poqi_checker.", "poqi_common.", "poqi_core.runs."
+_NO_RULES = "poqi_checker.", "poqi_common.", "poqi_traces.", "poqi_core.runs."
 _UNRESOLVED = object()
 
 
@@ -109,7 +109,8 @@ class RuleWatch:
     """The scan, and the edited lines that have run.
 
     ``stand_ins`` are classes whose objects a rule gets in place of those of the ``imitated`` ones.
-    They can cause ``errors`` where the real objects cause none.
+    They can cause ``errors`` where the real objects cause none.  Only with ``notes_lines`` are the
+    lines noted, which is slow until all have run.
     """
 
     def __init__(
@@ -117,9 +118,11 @@ class RuleWatch:
         stand_ins: Collection[type],
         imitated: Collection[type],
         errors: tuple[type[Exception], ...] = (),
+        *,
+        notes_lines: bool = True,
     ) -> None:
         self._stand_ins, self._imitated, self._errors = stand_ins, imitated, errors
-        self._lines = watch_edited_lines("label")
+        self._lines = watch_edited_lines("label") if notes_lines else LineWatch(lambda _: False)
         self._edited_lines = self._lines.list_unreached()
         self._shipped = _list_shipped()
         self._scanned: dict[int, tuple[CodeType, dict[str, int]]] = {}
@@ -133,7 +136,7 @@ class RuleWatch:
     def watching(self) -> Iterator[None]:
         """Watch the block; it raises :class:`UnsupportedError` if a rule could tell a stand-in."""
         self._caught.clear()
-        with self._lines.tracing(self._on_call, self._followers):
+        with self._lines.tracing(self._on_call, self._followers, self._is_exempt):
             yield
         if self._caught:
             raise self._caught[0]
@@ -164,9 +167,12 @@ class RuleWatch:
                 _refuse_line(code, line)
         return bool(self._scanned[id(code)][1])
 
+    def _is_exempt(self, frame: FrameType) -> bool:
+        return not _is_rule(frame) or _locate(frame.f_code) in self._shipped
+
     def _scan(self, frame: FrameType) -> dict[str, int]:
         code = frame.f_code
-        if not _is_rule(frame) or _locate(code) in self._shipped or code.co_name in _INLINE:
+        if self._is_exempt(frame) or code.co_name in _INLINE:
             return {}
         cells = tuple(CellType() for _ in code.co_freevars)
         try:

@@ -221,4 +221,4 @@ class StepMemory:
 @cache
 def _build_watch() -> RuleWatch:
     # Compiled code that expects a tuple raises TypeError, which a rule must not catch.
-    return RuleWatch((StandIn,), (NodeState, ViewLog), (TypeError,))
+    return RuleWatch((StandIn,), (NodeState, ViewLog), (TypeError,), notes_lines=False)
