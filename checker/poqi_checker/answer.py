@@ -8,22 +8,25 @@ import time
 from collections.abc import Callable
 from dataclasses import replace
 
-from poqi_checker.budget import Limits
+from poqi_checker.budget import Limits, Resource
 from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
 from poqi_checker.poqi_protocol.assumptions.added_messages import require_usable_messages
 from poqi_checker.poqi_protocol.assumptions.non_labels import list_sent_non_labels
+from poqi_checker.poqi_protocol.assumptions.outcome_types import OutcomeTypeError, blaming_types
+from poqi_checker.poqi_protocol.conformance.shipped import noting_edited_outcome
 from poqi_checker.poqi_protocol.planner.conclusion import conclude
-from poqi_checker.poqi_protocol.planner.late_samples import with_late_samples
+from poqi_checker.poqi_protocol.planner.late_samples import try_outcome_types, with_late_samples
 from poqi_checker.poqi_protocol.planner.methods import ask_in_order
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.deciding_bounds import with_deciding_bounds
 from poqi_checker.poqi_protocol.results.declared_parts import UndeclaredPartError
 from poqi_checker.poqi_protocol.results.tested_premises import with_tested_premises
-from poqi_checker.poqi_protocol.results.verdicts import QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import PropertyResult, QuestionResult
 from poqi_checker.progress import Progress
 from poqi_checker.question import Question
 from poqi_checker.safeguards import Safeguards
+from poqi_checker.verdict import Verdict
 from poqi_common.rule_errors import blame_edit
 
 _HANDLE_NON_LABELS = (
@@ -51,14 +54,24 @@ def answer(
     started = time.monotonic()
     notice_edits()
     require_usable_messages(question.config)
-    question = replace(question, decided=Safeguards.of(question.config))
+    question = replace(noting_edited_outcome(question), decided=Safeguards.of(question.config))
     while True:
         partial = PartialAnswer(question, limits or Limits(), report, started)
         try:
-            ask_in_order(partial)
-            found = with_tested_premises(question, conclude(partial))
-            found = with_late_samples(question, found, partial.limits_left(), report)
+            if question.has_edited_outcome:
+                try_outcome_types(question)
+            with blaming_types(question.config):
+                ask_in_order(partial)
+                found = with_tested_premises(question, conclude(partial))
+                found = with_late_samples(question, found, partial.limits_left(), report)
             return with_deciding_bounds(question, found)
+        except OutcomeTypeError as error:
+            names = [result.name for result in partial.found.results if result.run is None]
+            partial.take(
+                PropertyResult(one, Verdict.UNDETERMINED, reason=str(error)) for one in names
+            )
+            partial.give_up(question.properties, Resource.TURN)
+            return partial.whole()
         except UndeclaredPartError as error:
             declared = tuple(map(error.declared_in, question.properties))
             question = replace(question, properties=declared)

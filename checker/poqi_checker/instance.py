@@ -8,6 +8,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from functools import cached_property
+from math import inf
 from typing import TypeAlias
 
 from poqi_checker.safeguards import Safeguards
@@ -30,7 +31,9 @@ Pattern: TypeAlias = tuple[Label | None, ...]
 node."""
 
 
-def canonical_patterns(nodes: int, placement: tuple[int, ...], *groups: int) -> Iterator[Pattern]:
+def canonical_patterns(
+    nodes: int, placement: tuple[int, ...], *groups: int, most: float = inf
+) -> Iterator[Pattern]:
     """Yield all patterns up to renaming of labels: AAB, for example, but not BBA.
 
     The protocol only compares labels, so it treats AAB and BBA alike.
@@ -41,6 +44,7 @@ def canonical_patterns(nodes: int, placement: tuple[int, ...], *groups: int) -> 
         groups: the number of labels in each group of interchangeable labels.  For example, the
             sizes ``2, 1`` give the groups {A, B} and {C}: only A and B can be swapped.  If faulty
             nodes can use only some labels, these labels are a group of their own.
+        most: the maximum number of different labels in a pattern.
     """
     honest = [node for node in range(nodes) if node not in placement]
     bounds = [(sum(groups[:index]), sum(groups[: index + 1])) for index in range(len(groups))]
@@ -52,21 +56,16 @@ def canonical_patterns(nodes: int, placement: tuple[int, ...], *groups: int) -> 
         for first, end in bounds:
             used = 1 + max((label for label in prefix if first <= label < end), default=first - 1)
             for label in range(first, min(used + 1, end)):
-                yield from extend((*prefix, label))
+                if len({*prefix, label}) <= most:
+                    yield from extend((*prefix, label))
 
     for chosen in extend(()):
         by_node = dict(zip(honest, chosen, strict=True))
         yield tuple(by_node.get(node) for node in range(nodes))
 
 
-def count_canonical_patterns(nodes: int, *groups: int) -> int:
-    """Count the patterns up to renaming of labels, so that AAB and BBA count as one.
-
-    Args:
-        nodes: the number of honest nodes.
-        groups: the number of labels in each group of interchangeable labels.  For example, the
-            sizes ``2, 1`` give the groups {A, B} and {C}: only A and B can be swapped.
-    """
+def count_canonical_patterns(nodes: int, *groups: int, most: float = inf) -> int:
+    """Count the :func:`canonical_patterns` of that many honest ``nodes``, without creating them."""
     # Extend the patterns node by node.  Only the numbers of unused and used labels in each group
     # matter for an extension, so patterns are tallied by these numbers.
     counts = Counter({tuple((labels, 0) for labels in groups): 1})
@@ -75,7 +74,7 @@ def count_canonical_patterns(nodes: int, *groups: int) -> int:
         for state, patterns in counts.items():
             for index, (left, used) in enumerate(state):
                 longer[state] += patterns * used
-                if left:
+                if left and sum(count for _, count in state) < most:
                     others = (*state[:index], *state[index + 1 :])
                     longer[tuple(sorted((*others, (left - 1, used + 1))))] += patterns
         counts = longer
@@ -162,6 +161,7 @@ class Instance:
             that liars therefore vary.
         may_go_back: True once a node has gone back to an earlier view or sample, so that a search
             forgets no message.
+        label_set: the labels of all nodes under an edited outcome; else None.
         decided: the :attr:`safeguards` of the running check; None outside of one.
     """
 
@@ -178,6 +178,7 @@ class Instance:
     chosen_evidence: tuple[Evidence, ...] | None = None
     read_fields: frozenset[str] = field(default=frozenset(), repr=False)
     may_go_back: bool = field(default=False, repr=False)
+    label_set: range | None = None
     decided: Safeguards | None = field(default=None, repr=False, compare=False)
 
     @property
@@ -200,6 +201,8 @@ class Instance:
         """The number of labels that faulty nodes can use, beginning with label 0."""
         if self.adversary_labels is not None:
             return self.adversary_labels
+        if self.label_set is not None:
+            return len(self.label_set)
         # If labels are numbers, two more than honest nodes use suffice to find any way in which the
         # median of whole numbers leaves the range of the honest ones.  Suppose that the median is
         # above this range.  It is the mean of the two middle numbers, so the higher of these is

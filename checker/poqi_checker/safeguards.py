@@ -26,13 +26,11 @@ class Safeguards(NamedTuple):
             unless the user asks for it.
         has_other_timers: ``timers()`` is edited, so what knows only the shipped ones steps aside.
         has_other_validation: whether a message is well-formed may depend on the node's state.
-        reads_rewards: the proof has found that steps read the rewards, so no outcome may lose one.
     """
 
     are_rules_edited: bool = False
     has_other_timers: bool = False
     has_other_validation: bool = False
-    reads_rewards: bool = False
 
     @classmethod
     def of(cls, config: Config) -> Self:

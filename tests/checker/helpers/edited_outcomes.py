@@ -1,7 +1,7 @@
 """Edit the outcome of the repaired protocols, and take their steps as proved."""
 
 from poqi_checker.poqi_protocol.conformance import explanation
-from poqi_checker.poqi_protocol.planner import edited_outcome, proof, termination
+from poqi_checker.poqi_protocol.planner import conclusion, proof, termination
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.search_of_evidence import walks
 from poqi_core.protocols import outcome_from_evidence
@@ -27,15 +27,21 @@ def take_steps_as_proved(monkeypatch) -> None:
     for module in proof, termination, explanation:
         monkeypatch.setattr(module, "proved_config", lambda config: config)
     monkeypatch.setattr(termination, "missed_duty", lambda *_: None)
-    for module in edited_outcome, explanation:
-        monkeypatch.setattr(module, "read_rewards", lambda _: False)
+    monkeypatch.setattr(explanation, "read_rewards", lambda _: False)
     monkeypatch.setattr(RandomRuns, "play", lambda *_: None)
+    monkeypatch.setattr(conclusion, "find_unreached_lines", lambda *_: None)
     monkeypatch.setattr(walks, "_WORK", 600)
 
 
 def before_the_vote(monkeypatch, *lines: str) -> None:
     new = "\n            ".join([*lines, WINNER])
     edit(monkeypatch, outcome_from_evidence, "_decide_by_plurality", WINNER, new)
+
+
+def in_place_of_the_median(monkeypatch, number: str) -> None:
+    old = "Decided(sample, median,"
+    new = old.replace("median", number)
+    edit(monkeypatch, outcome_from_evidence, "_decide_median", old, new)
 
 
 def at_the_end(monkeypatch, line: str) -> None:

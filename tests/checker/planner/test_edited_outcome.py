@@ -14,10 +14,11 @@ from poqi.main import main
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.adversary.planned_evidence import play_evidence
-from poqi_checker.poqi_protocol.conformance import explanation
+from poqi_checker.poqi_protocol.conformance.shipped import noting_edited_outcome
 from poqi_checker.poqi_protocol.planner import edited_outcome, proof
 from poqi_checker.poqi_protocol.planner.searches import with_true_symmetry
 from poqi_checker.poqi_protocol.results.counterexamples import violates
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_checker.poqi_protocol.search_of_evidence import walks
 from poqi_checker.question import Question, properties_named
 from poqi_core.history import Facet
@@ -39,6 +40,11 @@ def proved_steps(monkeypatch):
 def checked(capsys, options):
     status = main(shlex.split(options if options.startswith("check") else f"{CHECK} {options}"))
     return status, *(" ".join(text.split()) for text in capsys.readouterr())
+
+
+def _walks_without_violations(question, properties):
+    """Stand for walks that have missed a rare flaw."""
+    return (walk for walk in walks.draw_walks(question, properties) if not walk.violated)
 
 
 def results_of(capsys, options):
@@ -108,7 +114,7 @@ def test_labels_are_not_renamed_for_an_edited_outcome_of_views(monkeypatch):
     question = Question(4, 1, replace(HARDENED, outcome="vote"), network="asynchronous", samples=1)
     assert with_true_symmetry(question).instances_count == 4 * 4
     edit(monkeypatch, outcome_from_evidence, "_decide_by_views", "+= earned", "+= 2 * earned")
-    assert with_true_symmetry(question).instances_count == 4 * 8
+    assert with_true_symmetry(noting_edited_outcome(question)).instances_count == 4 * 21
 
 
 @pytest.mark.slow  # Proves the outcome.
@@ -126,24 +132,43 @@ class TestWithProvedSteps:
             "decided-validity": ("search of outcomes", "holds for 2 samples and 2 labels"),
             "termination": ("proof (z3)", "holds under partial synchrony"),
         }
-        assert "that the edited outcome is pure and ends every sample" in found["scope"]
+        assert "outcome is pure and ends each sample and view once" in found["scope"]
         assert "step and outcome" not in found["scope"]
         assert "outcome of a batch" not in found["scope"]
 
-    def test_any_python_keeps_the_proof_of_agreement(self, monkeypatch, capsys):
+    def test_nothing_is_called_proved_of_python_that_z3_cannot_follow(self, monkeypatch, capsys):
         at_the_end(monkeypatch, "parts[:] = [round(part ** 0.99) for part in parts]")
         results, found = results_of(capsys, "--samples 1 --property agreement,termination")
-        assert results["agreement"]["method"] == "proof (z3)"
+        assert results["agreement"]["method"] == "search of outcomes"
+        assert "any number of samples" not in found["limits"]["bounds"]
         assert (results["termination"]["method"], results["termination"]["summary"]) == (
             "search of outcomes",
             "holds under partial synchrony for one sample and 2 labels",
         )
         assert "that the edited outcome is pure;" in found["scope"]
-        assert "the outcome is not proved to end every sample" in found["notes"][0]
+        assert "the outcome is not proved to end each sample" in found["notes"][0]
         many = results_of(capsys, "--property agreement,total-order --samples 6")[0]
-        assert {(one["verdict"], one["method"]) for one in many.values()} == {
-            ("holds", "proof (z3)")
+        assert {one["verdict"] for one in many.values()} == {"undetermined"}
+
+    @pytest.mark.parametrize(
+        ("profile", "line"),
+        [
+            ("hardened", "view -= max(parts) > 5 * PARTS"),
+            ("synchronous", "view = view if max(parts) < 9 * PARTS else 0"),
+            ("hardened", "facts += [Rejected(number, view)] if max(parts) > 5 * PARTS else []"),
+        ],
+    )
+    def test_a_view_that_may_end_twice_gets_no_proof(self, profile, line, monkeypatch, capsys):
+        at_the_end(monkeypatch, line)
+        monkeypatch.setattr(edited_outcome, "draw_walks", _walks_without_violations)
+        asked = f"--profile {profile} --property view-consistency,reward-consistency --samples"
+        few, found = results_of(capsys, f"{asked} 1")
+        assert {(one["verdict"], one["method"]) for one in few.values()} == {
+            ("holds", "search of outcomes")
         }
+        assert "does not go on to a later view" in found["notes"][0]
+        many = results_of(capsys, f"{asked} 5")[0]
+        assert {one["verdict"] for one in many.values()} == {"undetermined"}
 
     @pytest.mark.parametrize("liar", [0, 2])
     def test_no_node_and_no_label_stands_for_another(self, liar, monkeypatch):
@@ -179,6 +204,7 @@ class TestWithProvedSteps:
     def test_a_late_flaw_is_shown_and_leaves_termination_undetermined(
         self, line, proved, walked, monkeypatch, capsys
     ):
+        monkeypatch.setattr(walks, "_WORK", 2_400)  # One walk in a hundred loses all rewards.
         at_the_end(monkeypatch, f"total = sum(parts)\n    {line}")
         results, found = results_of(capsys, "--samples 1 --property termination")
         assert results["termination"]["summary"].endswith("for one sample and 2 labels")
@@ -188,33 +214,24 @@ class TestWithProvedSteps:
         assert walked in results["termination"]["reason"]
         assert proved in found["notes"][0]
         assert walked in found["notes"][1]
-        status, out, _ = checked(capsys, found["notes"][1].splitlines()[-1].split("poqi ")[1])
-        assert status == 3
+        status, out, err = checked(capsys, found["notes"][1].splitlines()[-1].split("poqi ")[1])
+        assert status == 3, err
         assert "termination undetermined" in out
 
-    @pytest.mark.parametrize("is_read", [False, True])
-    def test_a_lost_reward_ends_the_proof_of_steps_that_read_them(
-        self, is_read, monkeypatch, capsys
-    ):
-        for module in edited_outcome, explanation:
-            monkeypatch.setattr(module, "read_rewards", lambda _: is_read)
-        kept = "tuple(one for one in after if view < 2 or one > 1)"
-        edit(monkeypatch, outcome_from_evidence, "compute_outcome", "tuple(after)", kept)
-        results, found = results_of(capsys, "--samples 1 --property agreement,termination")
-        method = "search of outcomes" if is_read else "proof (z3)"
-        assert (results["agreement"]["verdict"], results["agreement"]["method"]) == (
-            "holds",
-            method,
-        )
-        assert results["termination"]["method"] == "search of outcomes"
-        assert ("as long as each node has a reward" in found["scope"]) == is_read
-        late = results_of(capsys, "--property agreement,termination")[1]
-        assert "the outcome loses the reward of a node" in late["notes"][1]
-        agreement = results_of(capsys, "--property agreement --samples 2")[0]["agreement"]
-        assert agreement["verdict"] == ("undetermined" if is_read else "holds")
 
-    def test_an_outcome_that_reports_something_else_gets_no_holds(self, monkeypatch, capsys):
-        at_the_end(monkeypatch, "facts += [Settled(0, ())] if labels == (1, 0, 2, -1) else []")
-        agreement = results_of(capsys, "--samples 1 --property agreement")[0]["agreement"]
-        assert agreement["verdict"] == "undetermined"
-        assert "lacks what nodes need" in agreement["reason"]
+@pytest.mark.slow  # Runs a proof.
+@pytest.mark.parametrize("profile", ["hardened", "synchronous"])
+def test_the_shipped_outcome_of_views_is_searched_and_says_so(profile, capsys):
+    names = "agreement,decided-validity,evidence-agreement"
+    options = f"--profile {profile} --reading outcome=vote --samples 1 --property {names}"
+    results, _ = results_of(capsys, options)
+    assert [(one["verdict"], one["method"]) for one in results.values()] == [
+        ("holds", "search of outcomes"),
+        ("holds", "search of outcomes"),
+        ("holds", "proof (z3)"),
+    ]
+
+
+def test_a_pickled_search_of_outcomes_keeps_its_method():
+    released = "the steps are proved, and the edited outcome ran on all evidence within the bounds"
+    assert CheckMethod(released) is CheckMethod.OUTCOMES

@@ -45,11 +45,10 @@ def test_only_an_edit_of_the_checked_protocol_needs_safeguards(monkeypatch) -> N
     assert [name for name, is_on in safeguards.items() if not is_on] == [
         "has_other_timers",
         "has_other_validation",
-        "reads_rewards",
     ]
     edit_harmlessly(monkeypatch, "timers")
     edit(monkeypatch, message_validity, "reason_to_ignore", "not 0 <=", "not -0 <=")
-    assert all(Safeguards.of(Config(4, 1))._replace(reads_rewards=True))  # Only a proof sets that.
+    assert all(Safeguards.of(Config(4, 1)))
 
 
 @pytest.mark.slow  # Tests the edited rules.

@@ -35,7 +35,10 @@ def draw_instance(question: Question, random: Random) -> Instance:
         sizes = 0, 0 if sample else few, few, len(honest) // 2, random.randint(0, len(honest))
         dissenters = random.choice(sizes) if labels > 1 else 0
         row = draw_predictions(honest, usual, dissenters, labels, random)
-        row = {node: lowest + label for node, label in row.items()}
+        names: Sequence[Label] = range(lowest, lowest + labels)
+        if question.has_edited_outcome:
+            names = random.sample(question.label_set, labels)
+        row = {node: names[label] for node, label in row.items()}
         if question.allows_abstentions and random.random() < _WITH_ABSTENTIONS:
             row |= dict.fromkeys(random.sample(honest, random.randint(1, len(honest))), ABSTAINS)
         rows.append(tuple(map(row.get, nodes)))

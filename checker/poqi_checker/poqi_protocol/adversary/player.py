@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import NamedTuple, Self, TypeAlias
 
 from poqi_checker.budget import check_budget, count_work
+from poqi_checker.poqi_protocol.assumptions.outcome_types import OutcomeTypeError, check_settled
 from poqi_checker.poqi_protocol.results.counterexamples import RuleError, require_same_result
 from poqi_common.rule_errors import describe_rule_error
 from poqi_core.config import Config
@@ -51,9 +52,14 @@ def checked_step(config: Config, state: NodeState, event: Event) -> Result:
     """Return the result of ``step``, with the errors of :meth:`Player.effect`."""
     check_budget()
     try:
-        return step(config, state, event)
+        after, outputs = step(config, state, event)
+        if after.sample != state.sample:
+            check_settled(config, state, outputs)
+    except OutcomeTypeError:
+        raise
     except Exception as error:
         raise RuleRaisesError.of(error) from error
+    return after, outputs
 
 
 @contextmanager
@@ -125,6 +131,7 @@ class Player:
         Raises:
             ExhaustedError: the budget of the running search is used up.
             RuleRaisesError: the protocol's code raises an exception.
+            OutcomeTypeError: an edited outcome has a result of another type.
         """
         effect = checked_step(self.execution.run.config, self.execution.states[node], event)
         if self._watcher is not None:

@@ -68,7 +68,8 @@ def proved_of_the_code(config: Config) -> str:
         is_total = partial_outcome(config) is None
         if not is_total and read_rewards(config):
             proved += ", as long as each node has a reward"
-        proved += f"; that the edited outcome is pure{' and ends every sample' * is_total}"
+        proved += "; that the edited outcome is pure"
+        proved += " and ends each sample and view once" if is_total else ""
     small = smallest_config(steps)
     at_small = []
     if retry_config(steps).nodes < steps.nodes:

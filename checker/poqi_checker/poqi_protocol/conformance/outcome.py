@@ -5,18 +5,28 @@ Validity, unanimity and ``poqi certify`` rest on that.  It is said of the plural
 the paper's views (``outcome=vote``) depend on the order of the nodes, and are searched instead.
 The inputs of a batch are decided one after the other.
 
-An edited outcome may let another label win.  It is *total* if it still ends every sample, raises
-nothing, and leaves each node a reward.  The executor reads this module.
+An edited outcome may let another label win.  It is *total* if it still ends each sample and view
+once, raises nothing, and returns the right types.  The executor reads this module.
 """
 
 from collections.abc import Iterator, Sequence
 from fractions import Fraction
+from itertools import pairwise
+from typing import TypeGuard
 
+from poqi_checker.poqi_protocol.assumptions.outcome_types import type_obligations
 from poqi_checker.poqi_protocol.conformance.invariant import Obligations
 from poqi_core.config import Config
 from poqi_core.messages.message_types import Evidence
 from poqi_core.messages.prediction import ABSTAINS, Batch, Label, LabelOrBatch
-from poqi_core.node.step_outputs import Conflicted, Decided, DecisionRule, Undecided
+from poqi_core.node.step_outputs import (
+    Conflicted,
+    Decided,
+    DecisionRule,
+    Passed,
+    Rejected,
+    Undecided,
+)
 from poqi_core.protocols.outcome_from_evidence import Fact, compute_outcome
 
 
@@ -76,6 +86,7 @@ def outcome_obligations(
 ) -> Obligations:
     """Call ``compute_outcome``, and yield what it must meet."""
     outcome = compute_outcome(config, view, rewards, sample, evidence)
+    yield from type_obligations(config, outcome, sample + len(_labels_in(evidence[0].label)))
     decisions = [fact for fact in outcome.facts if isinstance(fact, Decided)]
     due: tuple[Fact, ...] = ()
     votes = zip(*[_labels_in(signed.label) for signed in evidence], strict=True)
@@ -90,8 +101,6 @@ def outcome_obligations(
         due += facts
     is_right = outcome.facts == due and outcome.view == view
     yield "reports other results than those of its vote", is_right
-    are_fractions = all(_is_fraction(reward) for reward in outcome.rewards)
-    yield "loses the reward of a node", len(outcome.rewards) == config.nodes and are_fractions
 
 
 def totality_obligations(
@@ -99,14 +108,18 @@ def totality_obligations(
 ) -> Obligations:
     """Call ``compute_outcome``, and yield what it must meet whichever label it lets win."""
     outcome = compute_outcome(config, view, rewards, sample, evidence)
-    are_facts = all(isinstance(fact, Fact) for fact in outcome.facts)
-    is_view = isinstance(outcome.view, int) and outcome.view >= 0
-    yield "reports something else than facts and a view", are_facts and is_view
-    are_fractions = all(_is_fraction(reward) for reward in outcome.rewards)
-    yield "loses the reward of a node", len(outcome.rewards) == config.nodes and are_fractions
-    ended = [fact.sample for fact in outcome.facts if _ends_sample(fact)]
     inputs = [sample + number for number in range(len(_labels_in(evidence[0].label)))]
+    yield from type_obligations(config, outcome, sample + len(inputs))
+    ended = [fact.sample for fact in outcome.facts if _ends_sample(fact)]
     yield "does not end each sample exactly once", ended == inputs
+    left = [view - 1, *(fact.view for fact in outcome.facts if _ends_view(fact)), outcome.view]
+    yield "does not go on to a later view", all(one < other for one, other in pairwise(left))
+
+
+def _ends_view(fact: Fact) -> TypeGuard[Decided | Rejected | Passed]:
+    if isinstance(fact, Decided):
+        return fact.rule is DecisionRule.CONSENSUS
+    return isinstance(fact, Rejected | Passed)
 
 
 def _ends_sample(fact: Fact) -> bool:
@@ -115,8 +128,3 @@ def _ends_sample(fact: Fact) -> bool:
 
 def _labels_in(answer: LabelOrBatch) -> tuple[Label, ...]:
     return answer.labels if isinstance(answer, Batch) else (answer,)
-
-
-def _is_fraction(reward: Fraction) -> bool:
-    """Return whether ``reward`` is rational; for the executor, only that has a denominator."""
-    return isinstance(getattr(reward, "denominator", None), int)

@@ -14,6 +14,7 @@ from operator import attrgetter
 from types import FunctionType
 
 from poqi_checker.poqi_protocol.results.cache import until_edited
+from poqi_checker.question import Question
 from poqi_checker.symbolic.purity import code_behind, function_in
 from poqi_common.core_edits import edited_rules
 from poqi_common.source import UnsupportedError, nested_code
@@ -103,6 +104,11 @@ def is_outcome_edited() -> bool:
 def has_edited_outcome(config: Config) -> bool:
     """Return whether the protocol of ``config`` has an outcome that :func:`is_outcome_edited`."""
     return config.uses_evidence and is_outcome_edited()
+
+
+def noting_edited_outcome(question: Question) -> Question:
+    """Return ``question``, which now knows whether its protocol :func:`has_edited_outcome`."""
+    return replace(question, has_edited_outcome=has_edited_outcome(question.config))
 
 
 def mentions_rewards(config: Config) -> bool:

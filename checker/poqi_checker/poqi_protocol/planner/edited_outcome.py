@@ -1,9 +1,8 @@
 """Settle properties of a repaired protocol whose outcome is edited.
 
 Walks (:mod:`..search_of_evidence.walks`) come before any proof, as they find most violations at
-once.  If the steps are then proved, all nodes have the same history, whichever label wins.  What
-depends on that label is settled by running the outcome on all evidence within the question's
-bounds.
+once.  If the steps are then proved, all nodes have the same history, and a total outcome keeps that
+consistent.  The rest is settled by running the outcome on all evidence within the bounds.
 """
 
 from collections.abc import Sequence
@@ -11,12 +10,11 @@ from dataclasses import replace
 
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.planned_evidence import can_plan_evidence, play_evidence
-from poqi_checker.poqi_protocol.conformance.check import partial_outcome, read_rewards
-from poqi_checker.poqi_protocol.conformance.shipped import has_edited_outcome
+from poqi_checker.poqi_protocol.conformance.check import partial_outcome
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
-from poqi_checker.poqi_protocol.planner.searches import MOST_WITH_ABSTENTIONS, sweep
+from poqi_checker.poqi_protocol.planner.searches import sweep, with_abstentions
 from poqi_checker.poqi_protocol.results.counterexamples import confirm
-from poqi_checker.poqi_protocol.results.vacuity import holds
+from poqi_checker.poqi_protocol.results.vacuity import holds, is_built_in
 from poqi_checker.poqi_protocol.results.verdicts import (
     CheckMethod,
     Finding,
@@ -25,15 +23,17 @@ from poqi_checker.poqi_protocol.results.verdicts import (
     violated,
 )
 from poqi_checker.poqi_protocol.search_of_evidence.engine import (
+    KnownOutcomes,
     judge_all_evidence,
     obstacle_to_outcomes,
 )
 from poqi_checker.poqi_protocol.search_of_evidence.walks import Walk, draw_walks
 from poqi_checker.question import MOST_INSTANCES, Question
 from poqi_checker.verdict import Verdict
-from poqi_core.properties import EVERY_PROPERTY, Property
+from poqi_core.config import Config
+from poqi_core.properties import Property
 
-_OF_HISTORIES = "agreement", "total-order", "total-order-strict"
+_OF_HISTORIES = "agreement", "integrity", "total-order", "total-order-strict"
 _OF_VIEWS = "view-consistency", "reward-consistency"
 
 _MOST_PLAYED = 5
@@ -42,7 +42,7 @@ _MOST_PLAYED = 5
 
 def is_walked(question: Question, entry: Property) -> bool:
     """Return whether walks through an edited outcome can show a violation of ``entry``."""
-    if not (has_edited_outcome(question.config) and can_plan_evidence(question)):
+    if not (question.has_edited_outcome and can_plan_evidence(question)):
         return False
     is_of_outcome = not (entry.when_stuck or entry.of_evidence) and question.is_searchable(entry)
     return is_of_outcome and obstacle_to_outcomes(question, entry) is None
@@ -82,27 +82,21 @@ def find_violation(
     return None
 
 
+def holds_for_any_winner(config: Config, entry: Property) -> bool:
+    """Return whether ``entry`` follows from proved steps and a total outcome."""
+    is_of_history = entry.name in (*_OF_HISTORIES, *_OF_VIEWS)
+    return is_built_in(config, entry) and (entry.of_evidence or is_of_history)
+
+
 def by_all_outcomes(answer: PartialAnswer, question: Question, proof: CheckMethod) -> str | None:
     """Settle the properties of proved steps; ``proof`` is the method of those that follow."""
-    config = question.config
     with answer.working_on("checking the code against the proof"):
-        partial = partial_outcome(config)
-        question = _noting_reads(question)
+        partial = partial_outcome(question.config)
     answer.note_partial_outcome(partial)
-    names = {*_OF_HISTORIES, *_OF_VIEWS, *(("integrity",) if partial is None else ())}
-    built_in = {entry.for_protocol(config) for entry in EVERY_PROPERTY}
-    proved = [
-        entry
-        for entry in question.properties
-        if entry in built_in and (entry.name in names or entry.of_evidence)
-    ]
-    if partial is not None and question.safeguards.reads_rewards:
-        proved = []  # The steps are proved only as long as each node has a reward.
-    # Equal histories can still contradict themselves, unless each sample ends exactly once.
-    if question.instances_count > MOST_INSTANCES:
-        _spare_the_search(answer, question, proved, proof)
-    elif partial is None:
-        _spare_the_search(answer, question, [e for e in proved if e.name not in _OF_VIEWS], proof)
+    # Equal histories can still contradict themselves, unless each sample and view ends once.
+    candidates = question.properties if partial is None else ()
+    proved = [entry for entry in candidates if holds_for_any_winner(question.config, entry)]
+    _spare_the_search(answer, question, proved, proof)
     if not (left := answer.open(question.properties)):
         return None
     obstacle = sweep(answer, question.about(left), CheckMethod.OUTCOMES)
@@ -111,11 +105,6 @@ def by_all_outcomes(answer: PartialAnswer, question: Question, proof: CheckMetho
         replace(one, method=proof) for one in results if one and one.method is CheckMethod.OUTCOMES
     )
     return obstacle
-
-
-def _noting_reads(question: Question) -> Question:
-    safeguards = question.safeguards._replace(reads_rewards=read_rewards(question.config))
-    return replace(question, decided=safeguards)
 
 
 def _spare_the_search(
@@ -140,12 +129,10 @@ def find_ending_in_bounds(question: Question) -> list[PropertyResult]:
     Raises:
         ExhaustedError: the budget of the running search is used up.
     """
-    cases = _noting_reads(replace(question, abstentions=True))
-    if cases.instances_count > MOST_WITH_ABSTENTIONS:
-        cases = replace(cases, abstentions=False)
+    cases, known = with_abstentions(question), KnownOutcomes()
     kept = list(question.properties) if cases.instances_count <= MOST_INSTANCES else []
     for instance in cases.instances() if kept else ():
-        found = judge_all_evidence(cases, instance, kept)
+        found = judge_all_evidence(cases, instance, kept, known)
         if not (kept := [entry for entry in kept if found.get(entry.name) is Status.HOLDS]):
             break
     omits = cases.allows_abstentions and not cases.abstentions

@@ -8,10 +8,11 @@ if nothing has stated the samples.
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
+from itertools import islice
 
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.instance import Pattern, parse_patterns
-from poqi_checker.poqi_protocol.conformance.shipped import has_edited_outcome, mentions_rewards
+from poqi_checker.poqi_protocol.conformance.shipped import mentions_rewards
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.planner.edited_outcome import find_violation, is_walked
 from poqi_checker.poqi_protocol.planner.effort import Effort
@@ -33,6 +34,7 @@ from poqi_common.words import counted
 from poqi_core.properties import EVERY_PROPERTY, Property
 
 _SAMPLES_OF_RUNS = 6
+_WALKS_FOR_TYPES = 50
 _SHARE_FOR_A_HOLDS = 4
 """If all has held, the runs only test a proof, and get one in so many of their usual number."""
 
@@ -47,6 +49,16 @@ def with_samples(question: Question, samples: int) -> Question:
     """Return the question from which walks and runs with that many samples are drawn."""
     drawn = replace(question, engine="auto", drawn=True, adversary_evidence=None)
     return replace(drawn, samples=samples, has_default_samples=False)
+
+
+def try_outcome_types(question: Question) -> None:
+    """Take a few walks, before any test of the rules can trip over a result of another type.
+
+    Raises:
+        OutcomeTypeError: a walk has met such a result.
+    """
+    drawn = with_samples(replace(question, predictions=None, drawn=True), SAMPLES)
+    list(islice(draw_walks(drawn, ()), _WALKS_FOR_TYPES))
 
 
 def with_late_samples(
@@ -72,7 +84,7 @@ def with_late_samples(
         if entry in built_in and result.verdict is not Verdict.VIOLATED
         if result.method not in (CheckMethod.ASSUMED, CheckMethod.VACUOUS)
     }
-    has_walks, has_runs = has_edited_outcome(config), mentions_rewards(config)
+    has_walks, has_runs = question.has_edited_outcome, mentions_rewards(config)
     if not (left and (has_walks or has_runs)):
         return answered
     late = PartialAnswer(with_samples(question, SAMPLES), limits, report, time.monotonic())

@@ -124,7 +124,7 @@ class PartialAnswer:
         self.close(properties)
 
     def note_partial_outcome(self, partial: ForbiddenStep | None) -> None:
-        """Remember why an edited outcome is not proved to end every sample; None if it is."""
+        """Remember why an edited outcome is not proved total; None if it is."""
         self._found = replace(self._found, partial_outcome=partial)
 
     def note_obstacle(self, entry: Property, obstacle: Obstacle) -> None:

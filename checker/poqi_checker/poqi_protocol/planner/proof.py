@@ -21,7 +21,7 @@ from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
 from poqi_checker.poqi_protocol.planner.directed import (
     RandomRuns,
 )
-from poqi_checker.poqi_protocol.planner.edited_outcome import by_all_outcomes
+from poqi_checker.poqi_protocol.planner.edited_outcome import by_all_outcomes, holds_for_any_winner
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.runs_with_copies import by_copies
@@ -30,6 +30,8 @@ from poqi_checker.poqi_protocol.planner.searches import (
     noting_abstentions,
     sweep,
 )
+from poqi_checker.poqi_protocol.results.deciding_bounds import is_proved_of_outcome
+from poqi_checker.poqi_protocol.results.vacuity import is_built_in
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, ForbiddenStep, PropertyResult
 from poqi_checker.poqi_protocol.search_of_evidence.broadcast_search import (
     broadcast_holds,
@@ -100,7 +102,20 @@ def by_proof(answer: PartialAnswer, question: Question) -> str | None:
         answer.play(question, runs, Effort(question).most_runs)
     if left := answer.open(question.properties):
         sweep(answer, question.about(left), method)
+        _name_searches(answer, question, method)
     return None
+
+
+def _name_searches(answer: PartialAnswer, question: Question, method: CheckMethod) -> None:
+    """Leave the name of the proof, ``method``, only to the verdicts that hold beyond the bounds."""
+    config = question.config
+    for entry in question.properties:
+        # The outcome of outcome=vote is not proved total.
+        is_proved = entry.of_evidence or config.orders_labels
+        is_proved &= holds_for_any_winner(config, entry)
+        is_proved |= is_built_in(config, entry) and is_proved_of_outcome(config, entry.name)
+        if (result := answer.result_of(entry)).method is method and not (result and is_proved):
+            answer.take([replace(result, method=CheckMethod.OUTCOMES)])
 
 
 def _step_outside_the_proof(
@@ -206,5 +221,6 @@ def _by_counts(answer: PartialAnswer, question: Question, method: CheckMethod) -
         holding = holding_by_counts(cases, answer.open(question.properties))
     results = noting_abstentions(cases, holding.values())
     answer.take(replace(result, method=method) for result in results)
+    _name_searches(answer, question, method)
     if not answer.open(question.properties):
         answer.note_cases(cases.instances_count)

@@ -29,14 +29,14 @@ def is_bound_by_samples(question: Question, result: PropertyResult) -> bool:
 
 def is_bound_by_labels(question: Question, result: PropertyResult) -> bool:
     """Return whether a search that holds had too few labels for all honest nodes to differ."""
-    if result.method in _BY_OUTCOMES and _is_proved_of_outcome(question.config, result.name):
+    if result.method in _BY_OUTCOMES and is_proved_of_outcome(question.config, result.name):
         return False
     honest = question.nodes - question.faulty_count
     has_few_labels = question.predictions is None and question.labels < honest
     return bool(result) and has_few_labels and result.method not in _ARGUMENTS
 
 
-def _is_proved_of_outcome(config: Config, name: str) -> bool:
+def is_proved_of_outcome(config: Config, name: str) -> bool:
     """Return whether the proofs about the plurality or the median cover a property."""
     promised = VALIDITY, PARTICIPATION, *properties_for(config)
     is_proved = config.orders_labels and config.nodes >= count_nodes_needed(config)

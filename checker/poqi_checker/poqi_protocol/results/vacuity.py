@@ -99,14 +99,14 @@ def _vacuity_of(entry: Property, findings: Mapping[Instance, Finding]) -> Vacuit
     return Vacuity(f"in each case, {', or '.join(distinct)}")
 
 
-def _is_built_in(config: Config, entry: Property) -> bool:
+def is_built_in(config: Config, entry: Property) -> bool:
     """Return whether ``entry`` is built in; what is known of those is not known of their names."""
     return any(entry == built_in.for_protocol(config) for built_in in EVERY_PROPERTY)
 
 
 def by_protocol(config: Config, samples: int, entry: Property) -> Vacuity | None:
     """Return why ``entry`` cannot fail in that many ``samples``, in any case; None if it may."""
-    if not _is_built_in(config, entry):
+    if not is_built_in(config, entry):
         return None
     name = entry.name
     if samples == 1 and name == "integrity" and config.readings.stop_after_decision == "yes":
@@ -127,7 +127,7 @@ def by_partition(question: Question, entry: Property) -> Vacuity | None:
     config, partition = question.config, question.partition
     if not config.has_ballots or partition is None or partition.first is not None:
         return None
-    if not (_is_built_in(config, entry) and entry.facets) or entry.when_stuck:
+    if not (is_built_in(config, entry) and entry.facets) or entry.when_stuck:
         return None
     if any(_count_voters(question, group) >= config.quorum for group in partition.groups):
         return None
@@ -148,7 +148,7 @@ def _count_voters(question: Question, group: tuple[int, ...]) -> int:
 def by_bounds(instance: Instance, entry: Property) -> Vacuity | None:
     """Return why the bounds of ``instance`` leave ``entry`` nothing to break; None if they do."""
     config, name = instance.config, entry.name
-    if not _is_built_in(config, entry):
+    if not is_built_in(config, entry):
         return None
     samples = len(instance.predicted)
     if samples == 1 and name in _ORDERS:

@@ -14,20 +14,19 @@ another engine explores all nodes together.  Where a theorem of ``docs/design/pr
 it answers the first question without a search.
 """
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import replace
-from functools import cache, reduce
-from numbers import Rational
+from functools import reduce
 from operator import or_
 from typing import TypeAlias
 
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by, check_budget
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.adversary.byzantine import EvidenceAdversary
+from poqi_checker.poqi_protocol.adversary.byzantine import EvidenceAdversary, accepted_forgeries
 from poqi_checker.poqi_protocol.adversary.planned_evidence import play_evidence
+from poqi_checker.poqi_protocol.assumptions.outcome_types import OutcomeTypeError, checked_outcome
 from poqi_checker.poqi_protocol.assumptions.symmetry import ignores_order_of_nodes
 from poqi_checker.poqi_protocol.conformance.check import treats_samples_alone
-from poqi_checker.poqi_protocol.conformance.shipped import has_edited_outcome
 from poqi_checker.poqi_protocol.results.declared_parts import guarded
 from poqi_checker.poqi_protocol.results.verdicts import Finding, SearchResult, Status
 from poqi_checker.question import Question
@@ -41,7 +40,7 @@ from poqi_core.properties import (
     is_termination,
     property_named,
 )
-from poqi_core.protocols.outcome_from_evidence import Fact, SampleOutcome, compute_outcome
+from poqi_core.protocols.outcome_from_evidence import SampleOutcome, compute_outcome
 
 SAMPLES_INTERACT = CausedByRules(
     "under these rules, a sample depends on more than its own evidence"
@@ -53,6 +52,9 @@ _OUTCOMES = Facet.HISTORY | Facet.CONFLICTS | Facet.OUTCOMES | Facet.REWARDS
 
 _Reached: TypeAlias = dict[tuple[NodeState, Record], tuple[SampleOutcome, ...]]
 """A node's state and record after some samples -> outcomes that lead there."""
+
+KnownOutcomes: TypeAlias = dict[Hashable, dict[SampleOutcome, Evidence]]
+"""All that decides the outcomes of a sample -> each of them, with some evidence that has it."""
 
 
 def obstacle_to_split(question: Question, entry: Property) -> str | None:
@@ -97,12 +99,13 @@ class EvidenceEngine:
     def __init__(self) -> None:
         self._known: dict[tuple[tuple[int, ...], frozenset[str]], Finding] = {}
         self._holding: dict[tuple[Instance, tuple[Property, ...]], dict[str, Finding]] = {}
+        self._outcomes = KnownOutcomes()
 
     def copy(self) -> "EvidenceEngine":
         """Return an engine that knows the same, and keeps its further searches to itself."""
         other = EvidenceEngine()
         other._known = dict(self._known)
-        other._holding = self._holding
+        other._holding, other._outcomes = self._holding, self._outcomes
         return other
 
     def answer(
@@ -143,7 +146,7 @@ class EvidenceEngine:
             budget.counts_work = False
             try:
                 with bounded_by(budget):
-                    self._holding[alike] = judge_all_evidence(question, *alike)
+                    self._holding[alike] = judge_all_evidence(question, *alike, self._outcomes)
             except ExhaustedError:
                 return _unfinished(asked, states, transitions)
             finally:
@@ -192,6 +195,7 @@ def _explore_agreement(
         config=replace(instance.config, samples=1),
         predicted=(alike,),
         adversary_labels=None,
+        label_set=None,
         adversary_evidence=2 if instance.ballots == 1 and faulty_leader else None,
     )
     asked = property_named("evidence-agreement")
@@ -200,21 +204,23 @@ def _explore_agreement(
 
 
 def judge_all_evidence(
-    question: Question, instance: Instance, properties: Sequence[Property]
+    question: Question, instance: Instance, properties: Sequence[Property], known: KnownOutcomes
 ) -> dict[str, Finding]:
     """Return the ``properties`` that hold whatever evidence the honest nodes agree on.
 
     Under edited rules, the result also has a run for each other one, if the nodes can be led to
-    its evidence.
+    its evidence.  The instances of one question can share the ``known`` outcomes.
     """
-    evidence = cache(lambda sample: list(EvidenceAdversary(instance).evidence(sample)))
+    means = [
+        (sample, row, instance.answers, accepted_forgeries(instance, sample))
+        for sample, row in enumerate(instance.predicted)
+    ]
 
     def outcomes(state: NodeState, sample: int) -> dict[SampleOutcome, Evidence]:
-        found: dict[SampleOutcome, Evidence] = {}  # Many pieces of evidence share an outcome.
-        for settled in evidence(sample):
-            check_budget()
-            found[usable_outcome(instance, state, sample, settled)] = settled
-        return found
+        if (key := (means[sample], state.view, state.rewards)) not in known:
+            every = EvidenceAdversary(instance).evidence(sample)
+            known[key] = {usable_outcome(instance, state, sample, one): one for one in every}
+        return known[key]
 
     violations: dict[str, tuple[SampleOutcome, ...]] = {}
     try:
@@ -235,32 +241,21 @@ def judge_all_evidence(
 
 
 class UnusableOutcomeError(Exception):
-    """An edited outcome is not what the proof of the steps takes it for."""
+    """An edited outcome raises an exception."""
 
 
 def usable_outcome(
     instance: Instance, state: NodeState, sample: int, evidence: Evidence
 ) -> SampleOutcome:
-    """Return the outcome of ``evidence`` for a node that begins ``sample`` in ``state``.
-
-    Raises:
-        UnusableOutcomeError: it raises, has other types, or lacks a reward that steps may read.
-    """
-    config, safeguards = instance.config, instance.safeguards
-    if not safeguards.are_rules_edited:
-        return compute_outcome(config, state.view, state.rewards, sample, evidence)
+    """Return :func:`checked_outcome`, or raise :class:`UnusableOutcomeError` for its exception."""
+    if not instance.safeguards.are_rules_edited:
+        return compute_outcome(instance.config, state.view, state.rewards, sample, evidence)
     try:
-        outcome = compute_outcome(config, state.view, state.rewards, sample, evidence)
+        return checked_outcome(instance.config, state, sample, evidence)
+    except OutcomeTypeError:
+        raise
     except Exception as error:
         raise UnusableOutcomeError(f"raises {type(error).__name__} ({error})") from error
-    facts, rewards, view = outcome.facts, outcome.rewards, outcome.view
-    has_types = isinstance(facts, tuple) and isinstance(rewards, tuple) and isinstance(view, int)
-    if not (has_types and all(isinstance(fact, Fact) for fact in facts)):
-        raise UnusableOutcomeError("returns something else than facts, rewards and a view")
-    if safeguards.reads_rewards:
-        if len(rewards) != config.nodes or not all(isinstance(one, Rational) for one in rewards):
-            raise UnusableOutcomeError("loses the reward of a node")
-    return outcome
 
 
 def holding_for_outcomes(
@@ -279,21 +274,20 @@ def holding_for_outcomes(
     left = {entry.name: guarded(entry) for entry in properties if not entry.of_evidence}
     facets = reduce(or_, (entry.facets for entry in left.values()), Facet(0))
     start = initial(instance.config, instance.honest[0], instance.start_view)
+    ended = start._replace(rewards=())  # In the end, only records tell paths apart.
     reached: _Reached = {(start, Record()): ()}
     # An edited outcome must be usable even if no property reads it.
-    is_needed = left or (
-        instance.safeguards.are_rules_edited and has_edited_outcome(instance.config)
-    )
+    is_needed = left or instance.label_set is not None
     for sample in range(len(instance.predicted) if is_needed else 0):
         following: _Reached = {}
+        at_the_end = sample == len(instance.predicted) - 1
         for (state, record), earlier in reached.items():
             for outcome in outcomes(state, sample):
                 check_budget()
                 view = outcome.view
                 after = state._replace(view=view, opened=view, rewards=outcome.rewards)
                 extended = extend_record(record, outcome.facts, after, facets)
-                following[after, extended] = (*earlier, outcome)
-        at_the_end = sample == len(instance.predicted) - 1
+                following[ended if at_the_end else after, extended] = (*earlier, outcome)
         for (_, record), path in following.items():
             check_budget()
             records = dict.fromkeys(instance.honest[:2], record)  # The properties are pairwise.

@@ -8,6 +8,7 @@ names these predictions has the same walk, and finds the same violation.
 """
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from random import Random
 from typing import NamedTuple
 
@@ -67,10 +68,13 @@ def draw_walks(question: Question, properties: Sequence[Property]) -> Iterator[W
         ExhaustedError: the budget of the running search is used up.
     """
     walks = _WORK // question.nodes * SAMPLES // max(SAMPLES, question.samples)
-    random = Random(0)
+    random, can_be_late = Random(0), question.network != "rounds"
+    # Named predictions can enlarge the label set, but must not change the walk.
+    label_set = replace(question, predictions=None, drawn=True).label_set
     for number in range(max(walks, 1)):
         instance = question.instance(question.predictions or _draw_predictions(question, random))
-        yield _walk(instance, properties, Random(number), can_be_late=question.network != "rounds")
+        instance = replace(instance, label_set=label_set)
+        yield _walk(instance, properties, Random(number), can_be_late=can_be_late)
 
 
 def _draw_predictions(question: Question, random: Random) -> tuple[Pattern, ...]:
@@ -78,8 +82,7 @@ def _draw_predictions(question: Question, random: Random) -> tuple[Pattern, ...]
     rates = [random.choice(_ERROR_RATES) for _ in range(question.nodes)]
     rows = []
     for _ in range(question.samples):
-        usual = random.randrange(question.labels)
-        others = [label for label in range(ABSTAINS, question.labels) if label != usual]
+        usual, *others = *random.sample(question.label_set, question.labels), ABSTAINS
         said = (random.choice(others) if random.random() < rate else usual for rate in rates)
         rows.append(tuple(None if node in faulty else own for node, own in enumerate(said)))
     return tuple(rows)
@@ -95,8 +98,6 @@ def _walk(
         evidence.append(_draw_evidence(instance, sample, random, loyalty, can_be_late))
         outcome = usable_outcome(instance, state, sample, evidence[-1])
         record = extend_record(Record(), outcome.facts, state, Facet.HISTORY)
-        if len(outcome.rewards) != instance.config.nodes:
-            flaws.append(Flaw("loses the reward of a node", sample))
         if [*(entry.sample for entry in record.history), *record.undecided] != [sample]:
             flaws.append(Flaw("does not end the sample exactly once", sample))
         return [outcome]
@@ -117,12 +118,11 @@ def _draw_evidence(
 ) -> Evidence:
     """Draw evidence; with the probability ``loyalty``, liars earn a reward with the majority."""
     config, honest = instance.config, instance.predicted_by_honest[sample]
-    labels = sorted(honest.values())
-    lies = instance.answers if instance.adversary_labels else range(ABSTAINS, labels[-1] + 2)
+    labels, lies = sorted(honest.values()), instance.answers
     usual = max(labels, key=labels.count)
     lie = usual if random.random() < loyalty and usual in lies else random.choice(lies)
     votes = dict(honest)
-    for liar in instance.byzantine if instance.fault.forges else ():
+    for liar in instance.byzantine if instance.fault.forges or instance.fault.crashes else ():
         votes[liar] = lie if random.random() < 0.8 else random.choice(lies)
     may_lack = sorted(votes.keys() - (() if can_be_late and config.has_ballots else honest))
     spare = max(0, min(len(may_lack), len(votes) - (config.nodes - config.faults)))
