@@ -55,7 +55,7 @@ class Smaller(NamedTuple):
 
 VERDICTS = r"^(?:[a-z-]+ +(?:holds|violated)|paper \(edited\))"
 
-EXPLAINED_WARNINGS = r"warning: (hardened \(edited\) is not certified|with 5 samples, unanimity)"
+EXPLAINED_WARNINGS = r"warning: hardened \(edited\) is not certified"
 
 
 def list_blocks(page: str) -> Iterator[Block]:
@@ -188,7 +188,7 @@ def test_changing_a_rule(clone) -> None:
 
 @pytest.mark.slow
 def test_weighting_the_votes(clone) -> None:
-    assert follow(REWARDS) == [0, 0, 0, 0, 1, 0]
+    assert follow(REWARDS) == [0, 0, 0, 1, 0]
     assert is_unedited()
 
 

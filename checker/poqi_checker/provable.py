@@ -104,6 +104,14 @@ def count_nodes_needed(config: Config) -> int:
     return (2 if config.has_broadcast else 3) * config.faults + 1
 
 
+def explain_missing_quorum(question: ProofSetting) -> str | None:
+    """Say that ballots cannot end if the faulty nodes keep silent; None if they can."""
+    config = question.config
+    if config.quorum <= (honest := config.nodes - question.faulty_count):
+        return None
+    return f"a quorum is {config.quorum} nodes, and faulty ones can leave only {honest}"
+
+
 def _too_many_faults(question: ProofSetting) -> str | None:
     config = question.config
     if config.nodes < count_nodes_needed(config) or question.faulty_count > config.faults:

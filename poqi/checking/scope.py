@@ -16,6 +16,8 @@ _NO_SEARCH = QuestionResult((), 0, 0, 0, 0, None, 0.0)
 _UNBOUNDED = None, CheckMethod.RANDOM_RUN, CheckMethod.ASSUMED
 """The methods beside a proof that no bound on the ballots limits; None if no search has begun."""
 
+_PROOFS = CheckMethod.PROOF, CheckMethod.BROADCAST, CheckMethod.DUTIES
+
 
 @dataclass(frozen=True)
 class Scope:
@@ -67,6 +69,16 @@ class Scope:
         question = self.question
         names = {entry.name for entry in question.properties if question.assumes_timely(entry)}
         return [result for result in self.answer.results if result.name in names]
+
+    @property
+    def results_for_any_samples(self) -> list[PropertyResult]:
+        """The results that are proved, and not only for the samples of the question."""
+        is_open = self.question.predictions is None
+        return [
+            result
+            for result in self.answer.results
+            if is_open and result and result.method in _PROOFS and not result.needs_samples
+        ]
 
     @property
     def has_bound_on_ballots(self) -> bool:

@@ -8,9 +8,13 @@ import re
 import pytest
 
 import poqi
+from poqi.checking.question_warnings import find_warnings
 from poqi.comparing.comparison import Comparison
 from poqi.main import main
 from poqi.replaying.fate import find_fate
+from poqi_checker.poqi_protocol.planner.omitted import judge_omitted
+from poqi_checker.question import Question, properties_named
+from poqi_core.readings import PROFILES
 from tests.checker.helpers.check_command import refusal, report
 
 HARDENED = "-n 4 -f 1 --profile hardened --samples 1"
@@ -101,10 +105,23 @@ def test_a_replay_suggests_a_check_that_can_have_a_verdict(views, rules, options
 def test_no_verdict_is_promised_where_termination_has_no_proof(check) -> None:
     out, _ = check("-n 3 -f 1 --samples 1 --profile hardened")
     assert re.search(r"^termination +not checked", out, re.M)
-    assert "no protocol can promise it in an asynchronous network" in out
+    assert "a quorum is 3 nodes" in out
     assert "to try termination in random runs under partial synchrony:" in out
     _, err = check("-n 3 -f 1 --samples 1 --profile hardened --property termination")
-    assert "asynchronous network; random runs test it with" in err
+    assert "a quorum is 3 nodes" in err
+
+
+@pytest.mark.parametrize("network", ["asynchronous", "rounds"])
+@pytest.mark.parametrize(
+    ("nodes", "faults", "quorum"), [(6, 2, 5), (5, 2, 4), (9, 3, 7), (11, 3, 0)]
+)
+def test_too_few_honest_nodes_are_blamed_before_the_network(nodes, faults, quorum, network) -> None:
+    asked, rules = properties_named(["termination"]), PROFILES["hardened"]
+    *_, warning = find_warnings(Question(nodes, faults, rules, network, properties=asked))
+    *_, omitted = judge_omitted(Question(nodes, faults, rules, network))
+    for text in warning, omitted.reason:
+        assert (f"a quorum is {quorum} nodes" in text) == bool(quorum)
+        assert (network in text) != bool(quorum)
 
 
 @pytest.mark.slow

@@ -87,7 +87,27 @@ def test_each_holds_brings_its_own_limits(methods, has_shortcuts, is_timely) -> 
 )
 def test_only_a_search_bounds_the_ballots(methods, fields, ballots) -> None:
     rows = dict(scope_text.list_runs(answered(*methods, **fields)))
-    assert rows["bounds"] == f"1 sample, {ballots}"
+    assert rows["bounds"].endswith(f", {ballots}")
+
+
+@pytest.mark.parametrize(
+    ("methods", "samples"),
+    [
+        (["PROOF", "DUTIES"], "any number of samples"),
+        (["BROADCAST"], "any number of samples"),
+        (["OUTCOMES", "DUTIES"], "1 sample (any number in a proof)"),
+        (["PROOF", "RANDOM_RUN"], "1 sample (any number in a proof)"),
+        (["OUTCOMES"], "1 sample"),
+        (["FULL", ""], "1 sample"),
+    ],
+)
+def test_only_a_proof_covers_any_number_of_samples(methods, samples) -> None:
+    asked = answered(*methods)
+    assert dict(scope_text.list_runs(asked))["bounds"].startswith(f"{samples}, ")
+    assert f"; {samples}, " in scope_text.describe_bounds(asked)
+    assert f", {samples} from view 0" in scope_text.describe_scope(asked)
+    named = replace(asked, question=replace(asked.question, predictions=((0, 0, 0, None),)))
+    assert "; 1 sample, " in scope_text.describe_bounds(named)
 
 
 def test_termination_alone_has_no_bound_on_the_ballots() -> None:

@@ -25,7 +25,7 @@ from poqi_checker.poqi_protocol.results.deciding_bounds import with_deciding_bou
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, unanswered
 from poqi_checker.question import Question, properties_named
 from poqi_checker.verdict import Verdict
-from poqi_core.readings import HARDENED
+from poqi_core.readings import HARDENED, SYNCHRONOUS
 from tests.checker.helpers.partial_answers import STEP, found
 
 HOLDS = PropertyResult("agreement", Verdict.HOLDS)
@@ -58,6 +58,16 @@ def summaries(question, answer) -> list[str]:
     return [build_verdict(question, answer, result).summary for result in answer.results]
 
 
+@pytest.mark.parametrize("method", [CheckMethod.PROOF, CheckMethod.BROADCAST])
+@pytest.mark.parametrize("readings", [HARDENED, SYNCHRONOUS])
+def test_a_proof_of_the_broadcast_names_dolev_and_strong(readings, method) -> None:
+    question = Question(4, 1, readings)
+    verdict = build_verdict(question, unanswered(question, None), replace(HOLDS, method=method))
+    (words,) = verdict.as_row().details
+    assert ("z3, Dolev and Strong" in words) == (readings is SYNCHRONOUS)
+    assert verdict.as_json(None)["method"] in ("proof (z3)", "proof and search")
+
+
 def test_only_a_search_is_bounded_by_its_ballots() -> None:
     proved = {"agreement": CheckMethod.PROOF}
     searched = {"blame-soundness": CheckMethod.REDUCED}
@@ -70,9 +80,10 @@ def test_only_a_search_is_bounded_by_its_ballots() -> None:
         for methods in (proved, searched, proved | searched)
     ]
     assert bounds == [
-        "1 sample, any number of ballots",
+        "any number of samples, any number of ballots",
         "1 sample, 2 ballots per sample",
-        "1 sample, 2 ballots per sample in the search, and any number in the proof",
+        "1 sample (any number in a proof), "
+        "2 ballots per sample in the search, and any number in the proof",
     ]
 
 

@@ -39,11 +39,10 @@ bounds.  No run is *endless* if a node sends only when its state changes, and ca
 earlier state.
 
 **What is trusted.**  Every lie that the caller lists, and every due message, is tried in every
-state.  It counts if it changes the state, or makes the node send or record something.  A step may come
-from the caller's memory (:mod:`..stand_ins.step_memory`).  What remains is in
-``docs/design/givens.md``: above all, that ``step`` is pure, and that the list has every lie that
-matters.  The search keeps one of several equal messages; :mod:`..all_nodes.equal_messages` tries
-whether that matters.
+state; the step may come from the caller's memory.  It counts if it changes the state, or makes the
+node send or record something.  What remains is in ``docs/design/givens.md``: above all, that
+``step`` is pure, and that the list has every lie that matters.  The search keeps one of several
+equal messages; :mod:`..all_nodes.equal_messages` tries whether that matters.
 
 Begin to read at :meth:`PlainSearchInRounds.explore`, the loop over the four steps.
 

@@ -5,6 +5,7 @@ from collections.abc import Iterator
 from poqi_checker.poqi_protocol.planner.delivery import assume_delivery
 from poqi_checker.poqi_protocol.results.vacuity import build_vacuous_result, by_protocol
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult
+from poqi_checker.provable import explain_missing_quorum
 from poqi_checker.question import Question
 from poqi_checker.verdict import Verdict
 from poqi_core.properties import VALIDITY
@@ -23,6 +24,7 @@ def judge_omitted(question: Question) -> Iterator[PropertyResult]:
         reason = "no protocol can promise it in an asynchronous network"
         if has_rounds(question.network):
             reason = "too many lies for a search in rounds"
+        reason = explain_missing_quorum(question) or reason
         yield PropertyResult("termination", Verdict.UNDETERMINED, reason=reason)
 
 
