@@ -11,12 +11,14 @@ import pickle
 import signal
 import sys
 import threading
+import warnings
 from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import closing, contextmanager, suppress
 from itertools import islice
 from multiprocessing import parent_process
 from multiprocessing.connection import Connection, wait
 from multiprocessing.context import BaseContext
+from multiprocessing.process import BaseProcess
 from traceback import format_exc
 from typing import Generic, NamedTuple, TypeVar, cast
 
@@ -45,6 +47,12 @@ def fork_context() -> BaseContext | None:
     except (ImportError, PermissionError, FileNotFoundError):
         return None
     return context
+
+
+def start_forked(process: BaseProcess) -> None:
+    """Start ``process``, without Python's warning that others, such as NumPy, have threads."""
+    with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
+        process.start()
 
 
 def serve_as_worker() -> None:
@@ -193,7 +201,7 @@ class _Worker(Generic[Item, Result]):
         context = multiprocessing.get_context("fork")
         self._process = context.Process(target=_serve, args=(work, other_end), daemon=True)
         with other_end:  # Only the worker keeps it, so the pipe ends when the worker does.
-            self._process.start()
+            start_forked(self._process)
 
     def begin(self, item: Item) -> None:
         with suppress(OSError):  # The worker has died, which ``outcome`` reports.

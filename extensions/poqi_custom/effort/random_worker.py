@@ -18,7 +18,7 @@ from multiprocessing.connection import Connection
 from typing import cast
 
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by
-from poqi_common.parallel import fork_context, serve_as_worker
+from poqi_common.parallel import fork_context, serve_as_worker, start_forked
 from poqi_common.resources import occupied_kibibytes
 from poqi_custom.effort.fresh import end_threads_of_openmp, patience_since
 from poqi_custom.fuzzing.series import DrawnRun
@@ -55,7 +55,7 @@ class RandomWorker:
         self._process = context.Process(target=self._serve, args=(sending,), daemon=True)
         end_threads_of_openmp()
         with sending:
-            self._process.start()
+            start_forked(self._process)
 
     @staticmethod
     def fits(budget: Budget) -> bool:

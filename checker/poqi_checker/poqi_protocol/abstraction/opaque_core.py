@@ -201,6 +201,7 @@ class OpaqueCore:
         members = {name: one for base in real.__mro__[-2::-1] for name, one in vars(base).items()}
         for name, member in members.items():
             is_machinery = name.startswith("__") and type(member) is not FunctionType
+            is_machinery |= name in source.ANNOTATION_METHODS
             if not is_machinery and (own := self.copy(member)) is not member:
                 setattr(copied, name, own)
                 self._names[copied, name] = None

@@ -105,7 +105,8 @@ def _bytes_in(column: Series, *, is_former: bool) -> AnyArray | list[bytes]:
         pairs["is_missing"] = column.isna().to_numpy()
         return pairs.view(f"V{pairs.itemsize}")
     cells = column.tolist()
-    return [marshalled(cell) if type(cell) in _PLAIN else pickle.dumps(cell) for cell in cells]
+    # Saved answers are found by these bytes, and Python 3.14 has another default protocol.
+    return [marshalled(cell) if type(cell) in _PLAIN else pickle.dumps(cell, 4) for cell in cells]
 
 
 def frame_of_object(given: object, cells: Cells) -> InputFrame:
