@@ -109,7 +109,7 @@ def test_drawn_questions_about_the_shipped_rules() -> None:
 @pytest.mark.slow  # Checks edited rules.
 def test_drawn_questions_about_an_edited_vote(monkeypatch) -> None:
     edit(monkeypatch, published, "on_preprepare", "agrees = ", "agrees = True or ")
-    seeds = seed_range(ci=3, soak=40)
+    seeds = seed_range(ci=4, soak=40)
     drawn = (draw_arguments(Random(seed), OF_AN_EDITED_VOTE) for seed in seeds)
     assert len({*map(assert_has_one_answer, drawn)}) > 1
 

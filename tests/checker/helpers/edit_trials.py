@@ -43,6 +43,7 @@ from poqi_checker.poqi_protocol.planner.searches import (
 )
 from poqi_checker.poqi_protocol.stand_ins.scan import UnsupportedError
 from poqi_checker.question import Question
+from poqi_checker.separate_views import obstacle_in_options, obstacle_in_property
 from poqi_core.history import EVERY_FACET, Facet
 from poqi_core.properties import Property, properties_for
 from poqi_core.protocols import published
@@ -172,6 +173,10 @@ def _list_differences(case: Instance, judged: Reached, *, with_abstract: bool) -
         yield from (f"--abstract lacks {some}" for some in lost)
 
 
+def _may_go_by_views(question: Question, entry: Property) -> bool:
+    return not (obstacle_in_options(question) or obstacle_in_property(question, entry))
+
+
 def list_holding(question: Question, properties: Sequence[Property]) -> Iterator[str]:
     """Ask each method by itself, without the random runs that back it up."""
     all_cases = {"predictions": None, "byzantine": question.placements[0]}
@@ -190,6 +195,9 @@ def list_holding(question: Question, properties: Sequence[Property]) -> Iterator
         some = [one for one in properties if not (one.when_stuck and "network" in options)]
         if settle is by_one_node:
             some = [one for one in some if one == INTEGRITY]
+        if settle is by_views:
+            asked_so = replace(question, network=options.get("network", question.network))
+            some = [one for one in some if _may_go_by_views(asked_so, one)]
         if not some:
             continue
         partial = begun(replace(question, properties=tuple(some), **options), states=5_000)

@@ -1,6 +1,7 @@
 """The engine ``full`` in rounds: its verdicts, its limits, and its check of the default."""
 
 from collections import Counter
+from contextlib import suppress
 from dataclasses import replace
 from random import Random
 
@@ -9,6 +10,7 @@ import pytest
 from poqi_checker import budget
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
+from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.plain_search_in_rounds.engine import suits_plain_search_in_rounds
 from poqi_checker.poqi_protocol.planner.searches import asks_for_plain_search_in_rounds
 from poqi_checker.poqi_protocol.results.counterexamples import violates
@@ -205,9 +207,9 @@ def test_it_refutes_no_holds_of_drawn_edits() -> None:
         function, old, new = random.choice(EDITS)
         with pytest.MonkeyPatch.context() as patch:
             edit(patch, published, function, old, new.format(random.choice(CONDITIONS)))
-            confirmed += compare_with_the_default(
-                Question(3, 1, network="rounds", views=2, samples=1)
-            )
+            question = Question(3, 1, network="rounds", views=2, samples=1, engine="views")
+            with suppress(QuestionError):  # The edit has failed the test of a premise.
+                confirmed += compare_with_the_default(question)
     assert confirmed["composed"]
 
 

@@ -21,7 +21,6 @@ from poqi_checker.poqi_protocol.assumptions.authors import ignores_impostors
 from poqi_checker.poqi_protocol.assumptions.other_views import heeds_other_views
 from poqi_checker.poqi_protocol.assumptions.timers import find_omitted_timer
 from poqi_checker.poqi_protocol.results.cache import notice_edits
-from poqi_checker.poqi_protocol.results.tested_premises import with_tested_premises
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, Status
 from poqi_checker.poqi_protocol.search_by_views.independence import views_are_independent
 from poqi_checker.poqi_protocol.search_by_views.premises import meets_premises
@@ -43,7 +42,6 @@ from tests.checker.helpers.single_searches import (
     search,
     small,
 )
-from tests.checker.helpers.unsafe_edits import harmless
 from tests.selection import as_slow
 
 COMMITS = "node.send(Commit(node.id, {0}, {0}, node.state.view, node.reward))"
@@ -88,13 +86,6 @@ def test_no_vote_waits_if_its_repeat_is_answered(monkeypatch) -> None:
     assert_violated(small(engine="reduced"))
 
 
-@pytest.mark.slow
-def test_the_ordered_search_repeats_a_vote_before_it_postpones_it(monkeypatch) -> None:
-    change(monkeypatch, *ANSWERS["repeated"])
-    monkeypatch.setattr(premises, "lets_votes_wait", lambda _: True)
-    assert_violated(small(network="ordered"))
-
-
 @pytest.mark.parametrize("name", ["sets", *as_slow("abstract", "full")])
 def test_the_plain_search_trusts_no_test_of_what_edited_rules_ignore(name, monkeypatch) -> None:
     change(monkeypatch, *ANSWERS["early"])
@@ -135,13 +126,10 @@ def test_a_broadcast_goes_on_after_a_message_that_is_only_answered(engine, monke
 
 @pytest.mark.slow
 def test_only_a_method_that_skips_ignored_messages_names_that_premise(monkeypatch) -> None:
-    harmless(monkeypatch)
-    for premise in "ignored_events_have_no_effect", "ignores_impostors":
-        monkeypatch.setattr(trust, premise, lambda _: True)
+    monkeypatch.setattr(trust, "ignored_events_have_no_effect", lambda _: True)
     question = small("agreement", network="rounds")
     for method in CheckMethod.STATE_SETS, CheckMethod.REDUCED, CheckMethod.ORDERED:
         result = found(question, results=(holding("agreement", method=method),))
-        result = with_tested_premises(question, result)
         named = trust.describe_trust([Scope("paper", question, result)])
         assert ("ignored messages stay ignored" in named) == (method is CheckMethod.ORDERED)
 

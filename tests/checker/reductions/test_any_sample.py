@@ -16,6 +16,7 @@ from poqi_checker.budget import Budget
 from poqi_checker.poqi_protocol.abstraction import any_sample as abstract_sample
 from poqi_checker.poqi_protocol.abstraction.engine import AbstractEngine
 from poqi_checker.poqi_protocol.abstraction.opaque_numbers import Position, list_branches
+from poqi_checker.poqi_protocol.all_nodes.remembered_rules import WentBackError
 from poqi_checker.poqi_protocol.assumptions import node_steps
 from poqi_checker.poqi_protocol.results import cache
 from poqi_checker.poqi_protocol.results.verdicts import Status
@@ -66,7 +67,11 @@ def clock(monkeypatch) -> None:
 def search(pattern: str = "AAA", readings=READINGS) -> tuple[object, str]:
     options = {"adversary_labels": 1} if "?" in pattern else {"fault": NONE}
     case = case_of(pattern, readings, len(pattern) // 4, **options)
-    result = AbstractEngine(FIELDS, [case]).answer(case, [AGREEMENT], Budget())
+    try:
+        result = AbstractEngine(FIELDS, [case]).answer(case, [AGREEMENT], Budget())
+    except WentBackError:  # A check then begins again, too.
+        case = replace(case, may_go_back=True)
+        result = AbstractEngine(FIELDS, [case]).answer(case, [AGREEMENT], Budget())
     return result.findings["agreement"], result.met.place
 
 

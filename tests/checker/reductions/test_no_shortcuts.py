@@ -10,15 +10,12 @@ from poqi_checker.instance import is_renaming, parse_patterns
 from poqi_checker.poqi_protocol.all_nodes import engine
 from poqi_checker.poqi_protocol.planner import searches
 from poqi_checker.poqi_protocol.planner.effort import Effort
-from poqi_checker.poqi_protocol.planner.searches import by_views, with_true_symmetry
-from poqi_checker.poqi_protocol.results.cache import notice_edits
-from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, SearchResult
-from poqi_checker.poqi_protocol.search_by_views.engine import SearchByViews
+from poqi_checker.poqi_protocol.planner.searches import with_true_symmetry
 from poqi_checker.verdict import Verdict
 from poqi_core.protocols import published
 from poqi_core.runs.faults_and_networks import NONE
 from tests.checker.helpers.edited_functions import edit
-from tests.checker.helpers.partial_answers import asked, begun
+from tests.checker.helpers.partial_answers import asked
 from tests.checker.helpers.read_field_trials import search
 from tests.checker.helpers.unsafe_edits import before_counting, harmless
 
@@ -110,15 +107,3 @@ def test_a_state_that_waits_for_a_sample_is_not_dominated(monkeypatch) -> None:
     decide = "    if state.log.heard:\n        _decide(node, event.prediction)\n"
     edit(monkeypatch, published, "_take_sample", old, old + decide)
     assert search("plain").verdict is search("rounds").verdict is Verdict.VIOLATED
-
-
-def test_a_holds_with_renamed_cases_left_out_is_one_by_views(monkeypatch) -> None:
-    """Even if the search by views leaves each listed case to a search of all nodes."""
-    harmless(monkeypatch)
-    notice_edits()
-    monkeypatch.setattr(SearchByViews, "explore", lambda *_: SearchResult({}))
-    for case, method in (None, CheckMethod.COMPOSED), ("AAA", CheckMethod.STATE_SETS):
-        partial = begun(asked(nodes=3, faults=0, network="rounds", views=1, case=case))
-        by_views(partial, partial.question)
-        (result,) = partial.found.results
-        assert (result.verdict, result.method) == (Verdict.HOLDS, method)

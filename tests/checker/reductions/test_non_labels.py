@@ -123,7 +123,7 @@ def test_another_edit_of_the_validation_keeps_the_search_by_views(monkeypatch) -
 def test_the_scope_names_only_what_is_sent(monkeypatch) -> None:
     edit(monkeypatch, message_limits, "is_well_formed", "not 0 <=", "not ABSTAINS <=")
     result = poqi.check(3, 1, "agreement", network="rounds", predictions="?AA", views=1)
-    assert "liars send labels A to B, abstentions, view 0 and" in result.scope
+    assert "with labels A to B, abstentions, view 0 (" in result.scope
 
 
 def test_a_rule_that_cannot_handle_them_is_the_users_error(monkeypatch) -> None:

@@ -73,7 +73,8 @@ def test_each_liar_proposes_for_its_first_view_beyond_the_bounds(pattern, views)
         [*label_messages(Instance(Config(4, 1, replace(rules, name_sample="yes"), 2), patterns, 1))]
         for rules in (PAPER, VOTE)
     )
-    assert voting == usual + [
+    assert voting == usual
+    assert [lie for lie in usual if view_of(lie.message) > 1] == [
         Received(view % 4, PrePrepare(view % 4, label, view, 0, sample))
         for view in views
         for label in (0, 1)

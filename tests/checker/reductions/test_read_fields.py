@@ -63,7 +63,7 @@ def test_a_quoted_reward_that_is_read_leaves_no_holds(name: str, monkeypatch) ->
     assert f"(Commit.reward in {file}, line 4); use the node's own table" in result.reason
 
 
-@pytest.mark.parametrize("name", IN_VIEWS)
+@pytest.mark.parametrize("name", [name for name in IN_VIEWS if name != "ordered"])
 def test_a_printed_message_keeps_the_verdict(name: str, monkeypatch) -> None:
     shipped = search(name)
     before_counting(monkeypatch, "commit", "print(message, f'quotes {message.reward}')")

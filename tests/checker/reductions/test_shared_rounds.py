@@ -8,10 +8,10 @@ from poqi_checker.budget import Budget, Limits
 from poqi_checker.poqi_protocol.all_nodes import shared_rounds
 from poqi_checker.poqi_protocol.all_nodes.engine import explore
 from poqi_checker.poqi_protocol.all_nodes.shared_rounds import SharedRounds
-from poqi_checker.poqi_protocol.all_nodes.shared_rules import SharedRules
 from poqi_checker.poqi_protocol.planner.engines import searched_together
 from poqi_checker.poqi_protocol.planner.parallel import InstanceSweep
 from poqi_checker.poqi_protocol.results.counterexamples import confirm
+from poqi_checker.poqi_protocol.stand_ins import step_memory
 from poqi_checker.question import Question
 from poqi_core.readings import PROFILES
 from poqi_core.runs.faults_and_networks import CRASH, NONE, SILENCE, parse_partition
@@ -56,8 +56,8 @@ def test_drawn_cases_have_the_same_states_and_findings(profile, fault, seed) -> 
 
 @pytest.fixture
 def steps(monkeypatch) -> list:
-    taken, step = [], SharedRules.step
-    monkeypatch.setattr(SharedRules, "step", lambda *given: taken.append(given) or step(*given))
+    taken, step = [], step_memory.step
+    monkeypatch.setattr(step_memory, "step", lambda *given: taken.append(given) or step(*given))
     return taken
 
 

@@ -106,12 +106,11 @@ class AbstractEngine(PlainSearchEngine):
         if searched:
             first = cases[0]
             bounds = replace(first, predicted=()), first.byzantine
-            rules = self._rules.pop(bounds, None) or build_rules(first, self._fields)
-            findings |= judge.search(cast("AbstractRules", rules), budget)
-            if judge.is_complete and len(first.predicted) == 1:
-                self._rules[bounds] = rules
-            else:
-                rules.close()
+            findings |= judge.search(
+                cast("AbstractRules | None", self._rules.pop(bounds, None)), budget
+            )
+            if judge.rules is not None and len(first.predicted) == 1:
+                self._rules[bounds] = judge.rules
         self._found |= dict.fromkeys(cases, SearchResult(findings, met=judge.met))
         return SearchResult(findings, judge.states, judge.transitions, met=judge.met)
 
@@ -138,7 +137,8 @@ class _Judge:
     def __init__(
         self, cases: Sequence[Instance], properties: Sequence[Property], fields: Collection[str]
     ) -> None:
-        self.is_complete = False
+        self.rules: AbstractRules | None = None
+        """The rules of a search that has ended, which can serve the next."""
         self._fields = fields
         self.states = self.transitions = 0
         self.met = RulesMet()
@@ -148,15 +148,16 @@ class _Judge:
         self._runs: dict[str, Finding] = {}
         self._doubted: set[str] = set()
 
-    def search(self, rules: AbstractRules, budget: Budget) -> dict[str, Finding]:
+    def search(self, rules: AbstractRules | None, budget: Budget) -> dict[str, Finding]:
         """Search until an attempt is not outdated, and return the finding on each property."""
-        attempts = list_attempts(self._cases, rules, self._observers[0].facets)
         try:
+            rules = rules or build_rules(self._cases[0], self._fields)
+            attempts = list_attempts(self._cases, rules, self._observers[0].facets)
             with bounded_by(budget):
                 while True:
                     with closing(next(attempts)) as search, suppress(OutdatedError):
                         findings = self._attempt(search, budget)
-                        self.is_complete = True
+                        self.rules = rules
                         return findings | self._runs
         except ExhaustedError:
             return dict.fromkeys(self._open, Status.UNFINISHED) | self._runs

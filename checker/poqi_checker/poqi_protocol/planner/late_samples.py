@@ -57,7 +57,8 @@ def try_outcome_types(question: Question) -> None:
     Raises:
         OutcomeTypeError: a walk has met such a result.
     """
-    drawn = with_samples(replace(question, predictions=None, drawn=True), SAMPLES)
+    samples = SAMPLES if question.has_default_samples else question.samples
+    drawn = with_samples(replace(question, predictions=None, drawn=True), samples)
     list(islice(draw_walks(drawn, ()), _WALKS_FOR_TYPES))
 
 
