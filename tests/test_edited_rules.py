@@ -7,6 +7,8 @@ and say so.
 
 import json
 import shutil
+import subprocess
+import sys
 from pathlib import Path
 from typing import Any
 
@@ -47,6 +49,13 @@ def answered(core: Path, question: str) -> dict[str, Any]:
     return found
 
 
+def refusal_of_views(core: Path, question: str) -> str:
+    """Return why the search by views is refused for the ``poqi_core`` in the folder ``core``."""
+    ended = run_with(core, "poqi", "check", *question.split(), "--engine", "views")
+    assert ended.status == 2, ended
+    return " ".join(ended.err.split())
+
+
 @pytest.mark.slow  # Checks an edited copy of the core.
 def test_a_rule_that_orders_labels(tmp_path: Path) -> None:
     """If a rule depends on the order of labels, the checker cannot treat labels as symmetric.
@@ -67,7 +76,6 @@ def test_a_rule_that_orders_labels(tmp_path: Path) -> None:
     )
     (unanimity,) = found["results"]
     assert (unanimity["verdict"], unanimity["predictions"]) == ("violated", "?BB")
-    assert "do not treat all labels, nodes or views alike" in found["notes"][0]
 
 
 @pytest.mark.slow  # Checks an edited copy of the core.
@@ -80,8 +88,9 @@ def test_votes_that_expire_and_come_again(tmp_path: Path) -> None:
     """
     wiped = "agreed=agrees)", "agreed=agrees, objectors=0)"
     copy_with(tmp_path, "protocols/published.py", ("def on_preprepare", *wiped))
-    question = "-n 4 -f 1 --byzantine none --predictions AAAA --views 1 --network ordered"
-    assert "ignore events that can have an effect later" in answered(tmp_path, question)["notes"][0]
+    test = "import poqi_checker.poqi_protocol.all_nodes.premises as it, poqi_core, sys; "
+    test += "sys.exit(7 + it.ignored_events_have_no_effect(poqi_core.Config(4, 1, samples=1)))"
+    assert subprocess.run([sys.executable, "-c", test], cwd=tmp_path, check=False).returncode == 7
 
 
 def test_a_changed_checker_tries_the_core_again(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -103,7 +112,7 @@ def test_a_reward_that_depends_on_the_path_through_a_view(tmp_path: Path) -> Non
     )
     found = answered(tmp_path, f"{question} --workers 1")
     assert found["results"][0]["verdict"] == "violated"
-    assert any("two paths to one end of a view differ" in note for note in found["notes"])
+    assert "two paths to one end of a view differ" in refusal_of_views(tmp_path, question)
 
 
 DECIDED = (
@@ -119,7 +128,7 @@ COMMITS = "    node.applies(Clause.COMMIT)\n"
         (
             ("def _commit(", COMMITS, f"{COMMITS}    node.emit({DECIDED})\n"),
             "--predictions AAA,AAA --property integrity",
-            "search explored all nodes at once",
+            "the search by views cannot be used",
         ),
         (
             ("def _commit(", COMMITS, f"{COMMITS}    _resolve_conflicts(node)\n"),
@@ -134,7 +143,7 @@ COMMITS = "    node.applies(Clause.COMMIT)\n"
         (
             ("def _decide(", "state.sample + 1, state.view + 1", "state.sample, state.view + 1"),
             "--predictions AAA,AAA --property integrity",
-            "search explored all nodes at once",
+            "the search by views cannot be used",
         ),
         (
             (
@@ -143,15 +152,16 @@ COMMITS = "    node.applies(Clause.COMMIT)\n"
                 "sum(tally.senders.bit_count() for tally in commits)",
             ),
             "--predictions AA? --views 1 --property decided-validity",
-            "search explored all nodes at once",
+            "the search by views cannot be used",
         ),
     ],
     ids=["decides twice", "resolves early", "unpaid primary", "same sample", "mixed commits"],
 )
-def test_a_broken_premise_of_the_views_leaves_the_answer_to_a_plain_search(
+def test_a_broken_premise_of_the_views_is_a_violation_by_default_and_refuses_that_engine(
     edit: tuple[str, str, str], question: str, premise: str, tmp_path: Path
 ) -> None:
     copy_with(tmp_path, "protocols/published.py", edit)
     found = answered(tmp_path, f"-n 3 -f 1 --network asynchronous {question} --workers 1")
     assert found["results"][0]["verdict"] == "violated"
-    assert any(premise in note for note in found["notes"])
+    refused = refusal_of_views(tmp_path, f"-n 3 -f 1 --network asynchronous {question}")
+    assert premise in refused
