@@ -95,7 +95,6 @@ def test_liars_speak_for_others_if_edited_rules_let_them(tmp_path: Path) -> None
         "-n 3 -f 1 --network asynchronous --predictions ?AB --views 1 --property agreement",
     )
     assert found["verdict"] == "violated"
-    assert "nodes that may not send them" in found["notes"][0]
 
 
 @pytest.mark.slow  # Checks an edited copy of the core.

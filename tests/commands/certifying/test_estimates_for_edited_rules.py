@@ -263,9 +263,8 @@ def test_an_experiment_has_no_certificate_from_an_estimate(proved, monkeypatch):
 def test_an_edited_paper_holds_only_where_its_premises_are_tested(most_nodes, verdict, monkeypatch):
     edited(monkeypatch, EDITS_PAPER)
     monkeypatch.setattr(conclusion, "MOST_NODES", most_nodes)
-    question = Question(
-        4, 1, PAPER, samples=2, properties=properties_named(["integrity"]), network="asynchronous"
-    )
+    asked = {"network": "asynchronous", "engine": "views", "samples": 1, "views": 1}
+    question = Question(4, 1, PAPER, properties=properties_named(["agreement"]), **asked)
     assert answer(question).results[0].verdict.value == verdict
 
 

@@ -149,7 +149,7 @@ def test_verbose_has_the_audit_and_the_first_screen_what_limits_a_holds(capsys) 
     )
     assert few == more
     assert first.count("--verbose") == first.count("only tested; --verbose lists them.\n") == 1
-    assert ["ignored messages stay ignored" in text for text in (first, verbose)] == [False, True]
+    assert ["labels can be renamed" in text for text in (first, verbose)] == [False, True]
 
 
 @pytest.mark.slow
