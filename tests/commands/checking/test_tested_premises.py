@@ -116,7 +116,7 @@ def test_compare_has_the_mark_in_its_table_and_its_last_line(tmp_path: Path) -> 
     words = "poqi", "compare", *SMALL.split(), "--unchanged", str(unchanged), "--workers", "1"
     words += "--network", "asynchronous", "--engine", "views"
     lines = run_with(tmp_path, *words).out.splitlines()
-    assert " ".join(" ".join(lines).split()).partition("unchanged yours")[2].count(MARK) == 1
+    assert " ".join(" ".join(lines[:-1]).split()).partition("unchanged yours")[2].count(MARK) == 1
     assert sum("--engine reduced" in line for line in lines) == 1
     assert MARK.strip("()") in lines[-1]
     compared = json.loads(run_with(tmp_path, *words, "--json").out)

@@ -61,7 +61,7 @@ check -n 4 -f 1 --network lossy           | say how many messages --network loss
 simulate -n 4 -f 1 --first-run -1         | --first-run: must be at least 0, not -1
 prove --only everything                   | no theorem 'everything'; poqi prove --list names them
 explore                                   | name a trace file, or say with --nodes
-explore -n 4 -f 1                         | there are 16 choices of predictions and faulty nodes
+explore -n 4 -f 1                         | there are 128 choices of predictions and faulty nodes
 explore -n 4 -f 1 --predictions ?AAB --port 70000| port 70000
 explore x.itf.json -n 4 | x.itf.json already says what to explore; leave out --nodes
 explore x.itf.json --network rounds | x.itf.json already says what to explore; leave out --network

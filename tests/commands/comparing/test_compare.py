@@ -67,7 +67,7 @@ def test_an_edited_rule_beside_the_unchanged_one(tmp_path: Path) -> None:
     found = compare(tmp_path, "--unchanged", str(CORE))
     assert (found.returncode, found.stderr) == (1, "")
     *_, row = (line for line in found.stdout.splitlines() if line.startswith("agreement"))
-    assert row.split("  ") == ["agreement", "violated in 3 steps", "vacuous (premises only tested)"]
+    assert row.split("  ") == ["agreement", "violated in 3 steps", "vacuous"]
     assert "node 0 decided label A for sample 0 and node 1 decided label B" in found.stdout
     # The edited rules do not allow this run, so it is printed with the unchanged quorum.
     assert "with the unchanged rules:" in found.stdout
@@ -248,7 +248,7 @@ def test_nothing_is_imported_from_the_working_folder_or_beside_the_copy(tmp_path
         [*command, "--unchanged", "old/poqi_core"], cwd=tmp_path, capture_output=True, text=True
     )
     assert (found.returncode, found.stderr) == (1, "")
-    assert "agreement  vacuous (premises only tested)  violated in 3 steps" in found.stdout
+    assert "agreement  vacuous  violated in 3 steps" in found.stdout
 
 
 @pytest.mark.slow  # Starts other programs.
