@@ -23,8 +23,10 @@ def pool(texts):
         return workers.map(len, texts)
 
 def closure(texts):  # Only a forked process can run a lambda.
-    results = multiprocessing.SimpleQueue()
-    multiprocessing.Process(target=lambda: results.put([*map(len, texts)])).start()
+    assert multiprocessing.get_start_method() == multiprocessing.get_all_start_methods()[0]
+    forking = multiprocessing.get_context("fork")
+    results = forking.SimpleQueue()
+    forking.Process(target=lambda: results.put([*map(len, texts)])).start()
     return results.get()
 
 def spawned(texts):
