@@ -248,7 +248,7 @@ def test_nothing_is_imported_from_the_working_folder_or_beside_the_copy(tmp_path
         [*command, "--unchanged", "old/poqi_core"], cwd=tmp_path, capture_output=True, text=True
     )
     assert (found.returncode, found.stderr) == (1, "")
-    assert "agreement  vacuous  violated in 3 steps" in found.stdout
+    assert "agreement vacuous violated in 3 steps" in " ".join(found.stdout.split())
 
 
 @pytest.mark.slow  # Starts other programs.
