@@ -44,8 +44,7 @@ def interrupted(texts):
 
 def loader(texts):
     from torch.utils.data import DataLoader
-    batches = DataLoader(texts, num_workers=2, collate_fn=lambda batch: len(batch[0]))
-    return [*batches]
+    return [*DataLoader(texts, batch_size=None, num_workers=2, collate_fn=length)]
 
 def with_helpers(texts):
     alive = os.open("alive", os.O_WRONLY)  # All processes keep this pipe open.
