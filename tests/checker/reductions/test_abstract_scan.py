@@ -184,3 +184,31 @@ def test_an_error_that_a_rule_catches_counts_only_against_its_own_step() -> None
         names["invert"](0)
     with watch.watching():
         assert names["invert"](2) == 0.5
+
+
+def installed(source: str, module: str):
+    """Return the function ``tell`` of ``source``, as if pip had installed it in ``module``."""
+    names = {"__name__": module}
+    exec(compile(source, "/lib/site-packages/installed.py", "exec"), names)
+    return names["tell"]
+
+
+@pytest.mark.parametrize(
+    ("module", "argument", "is_refused"),
+    [("library", 1, False), ("library", Exception(), True), ("poqi_core.added", 1, True)],
+    ids=["a library", "a library that gets a stand-in", "an installed core"],
+)
+def test_installed_code_is_scanned_if_it_can_meet_a_stand_in(module, argument, is_refused) -> None:
+    tell = installed("def tell(one, other): return one is other", module)
+    watch, refused = abstract_scan.RuleWatch((Exception,), ()), False
+    try:
+        with watch.watching():
+            tell(argument, "text")
+    except abstract_scan.UnsupportedError:
+        refused = True
+    assert refused == is_refused
+
+
+def test_a_type_hint_tells_nothing(monkeypatch) -> None:
+    hinted = "def name(kind: type, other: type[int]): pass"
+    assert search_with(monkeypatch, hinted) == (Status.HOLDS, "")

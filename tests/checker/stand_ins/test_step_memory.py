@@ -185,3 +185,14 @@ def test_a_function_of_a_state_reads_all_of_it_unless_each_read_is_seen() -> Non
     assert tells_apart(lambda state: state.log.objected)
     assert tells_apart(len)
     assert tells_apart(lambda state: state is START)
+
+
+def test_a_message_is_not_stale_if_one_of_several_results_heeds_it() -> None:
+    """A step on abstracted fields has a result for each of their values."""
+
+    class Forking(StepMemory):
+        def _call(self, get, event):
+            return [*super()._call(get, event), ({step_memory.VIEW: 3}, ())]
+
+    assert StepMemory(CONFIG).is_ignored_from(1, 2, 0, commit(1), end=8)
+    assert not Forking(CONFIG).is_ignored_from(1, 2, 0, commit(1), end=8)
