@@ -8,7 +8,12 @@ import pytest
 
 import poqi
 import poqi_traces
+from poqi_checker.budget import Limits
+from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
+from poqi_checker.poqi_protocol.planner import late_samples
+from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.planner.late_samples import with_late_samples
+from poqi_core.readings import HARDENED as HARDENED_RULES
 from tests.checker.helpers.check_command import report, run_command
 from tests.checker.helpers.edited_outcomes import (
     DIVIDES_BY_ZERO,
@@ -17,6 +22,8 @@ from tests.checker.helpers.edited_outcomes import (
     before_the_vote,
     take_steps_as_proved,
 )
+from tests.checker.helpers.partial_answers import asked, found, holding
+from tests.checker.helpers.safeguards import with_safeguards
 
 pytestmark = pytest.mark.slow  # Searches the outcomes.
 
@@ -86,3 +93,16 @@ def test_a_time_limit_in_the_late_samples_leaves_only_what_is_proved(
     assert (status, results["agreement"]["verdict"]) == (3, "holds")
     assert results["decided-validity"]["verdict"] == "undetermined"
     assert "the time was up" in results["decided-validity"]["description"]
+
+
+def test_a_step_that_raises_in_a_late_random_run_is_reported(monkeypatch) -> None:
+    monkeypatch.setattr(late_samples, "mentions_rewards", lambda _: True)
+    with_safeguards(monkeypatch, are_rules_edited=True)
+    question = asked("agreement,termination", HARDENED_RULES, samples=None)
+    answered = found(question, results=(holding("agreement"), holding("termination")))
+    assert with_late_samples(question, answered, Limits(), None).late_error is None
+    error = RuleRaisesError("a rule divides by zero")
+    monkeypatch.setattr(RandomRuns, "play", lambda runs, *_: setattr(runs, "error", error))
+    late = with_late_samples(question, answered, Limits(), None)
+    assert "divides by zero" in str(late.late_error)
+    assert [bool(result) for result in late.results] == [True, False]

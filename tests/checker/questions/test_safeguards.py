@@ -9,11 +9,12 @@ from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.results.check_identity import identify_check
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
+from poqi_checker.poqi_protocol.search_of_evidence.broadcast_search import searches_broadcast
 from poqi_checker.safeguards import Safeguards
 from poqi_core import Config
 from poqi_core.node import message_validity
 from poqi_core.protocols import published
-from poqi_core.readings import HARDENED
+from poqi_core.readings import HARDENED, SYNCHRONOUS
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked
 from tests.test_architecture import ROOT, sources
@@ -89,3 +90,9 @@ def test_no_method_asks_for_itself() -> None:
         if ASKS.search(path.read_text(encoding="utf-8"))
     }
     assert asking == {*" ".join(MAY_ASK.values()).split()}
+
+
+def test_only_an_edited_broadcast_is_searched_beside_its_proof() -> None:
+    shipped = asked(readings=SYNCHRONOUS, network="rounds")
+    edited = replace(shipped, decided=Safeguards(are_rules_edited=True))
+    assert (searches_broadcast(shipped), searches_broadcast(edited)) == (False, True)

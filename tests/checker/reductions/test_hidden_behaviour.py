@@ -338,3 +338,12 @@ def test_a_label_beyond_all_predictions_breaks_the_symmetry_and_not_its_test(mon
     edit(monkeypatch, published, "_decide", "(state.sample, label,", "(state.sample, label + 1,")
     notice_edits()
     assert not compares_labels(asked().config)
+
+
+@pytest.mark.parametrize(("abstract", "is_kept"), [(("sample",), False), (("rewards",), True)])
+def test_shipped_rules_are_tested_only_for_any_number_of_samples(abstract, is_kept, monkeypatch):
+    monkeypatch.setattr(hidden_behaviour, "_run_test", lambda *_: "a later sample differs")
+    partial = begun(asked(network="rounds", abstract=abstract))
+    partial.take([holding("agreement")])
+    hidden_behaviour.doubt_hidden_behaviour(partial)
+    assert bool(partial.found.results[0]) == is_kept

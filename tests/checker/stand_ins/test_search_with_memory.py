@@ -2,6 +2,7 @@
 
 from contextlib import nullcontext, suppress
 from dataclasses import replace
+from fractions import Fraction
 
 import pytest
 
@@ -14,6 +15,8 @@ from poqi_checker.poqi_protocol.plain_search_in_rounds.engine import PlainSearch
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.verdict import Verdict
 from poqi_core.history import EVERY_FACET
+from poqi_core.messages.events import Received
+from poqi_core.messages.message_types import Commit
 from poqi_core.protocols import published
 from poqi_core.readings import PAPER
 from tests.checker.helpers.edit_trials import SMALL, LateError, cpu_limit, summarise
@@ -99,3 +102,17 @@ def test_a_message_is_not_forgotten_if_a_node_can_return_to_its_view(network, mo
     question = asked("decided-validity", nodes=3, case="ABB", faults=0, views=2, network=network)
     (result,) = answer(replace(question, engine="reduced"), Limits(shrinks=False)).results
     assert (result.verdict is Verdict.VIOLATED) == (network == "asynchronous")
+
+
+def test_an_event_counts_if_it_is_answered_before_any_field_is_read(monkeypatch) -> None:
+    case, lie = case_of("AB?", faults=1), Received(2, Commit(2, 0, 0, 2, Fraction(0)))
+
+    def may_count() -> bool:
+        rules = RememberedRules(case.run("rounds", ()))
+        return rules.may_count(rules.start[0].state, rules.events.number(lie))
+
+    assert not may_count()
+    answers = "    node.applies(Clause.AGREE)\n    node.send(message)\n    return None\n"
+    edit(monkeypatch, published, "on_message", '"""\n', f'"""\n{answers}')
+    notice_edits()
+    assert may_count()
