@@ -28,15 +28,15 @@ UNCHECKED = "protocols/hardened.py", ("def _on_proposal", "if not is_valid_evide
 @pytest.mark.parametrize(
     ("edit", "question"),
     [
-        (UNSIGNED, f"-n 4 -f 1 --samples 1 {ROUNDS} agreement"),
-        (UNSIGNED, f"-n 7 -f 2 --samples 1 {ROUNDS} evidence-agreement"),
+        (UNSIGNED, f"-n 4 -f 1 {ROUNDS} agreement"),
+        (UNSIGNED, f"-n 7 -f 2 {ROUNDS} evidence-agreement"),
         (UNCHECKED, f"{BALLOTS} decided-validity"),
         (
             (
                 "protocols/outcome_from_evidence.py",
                 ("def settle", "=outcome.", "=node.id % 2 and state.rewards or outcome."),
             ),
-            f"-n 4 -f 1 --samples 1 {ROUNDS} reward-consistency",
+            f"-n 4 -f 1 {ROUNDS} reward-consistency",
         ),
         *in_soak(
             (

@@ -140,19 +140,8 @@ def test_what_the_command_has_fixed_stays(command: str, keeps_predictions: bool)
 def test_a_check_shows_a_run_with_the_predictions_that_were_asked(tmp_path: Path) -> None:
     """Shrinking renames nodes to drop a view, which must not move their predictions."""
     path = tmp_path / "run.itf.json"
-    question = [
-        "-n",
-        "4",
-        "-f",
-        "1",
-        "--network",
-        "asynchronous",
-        "--predictions",
-        "BAA?",
-        "--property",
-        "view-consistency",
-    ]
-    assert main(["check", *question, "--first", "--trace", str(path)]) == 1
+    question = "-n 4 -f 1 --network asynchronous --predictions BAA? --property view-consistency"
+    assert main(["check", *question.split(), "--first", "--trace", str(path)]) == 1
     trace = poqi_traces.read(path)
     assert trace.run.predicted == ({0: 1, 1: 0, 2: 0},)
     assert poqi_traces.shrink(trace).run.predicted == trace.run.predicted

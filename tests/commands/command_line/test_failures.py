@@ -13,22 +13,10 @@ from poqi.commands import paper_readings as readings
 from poqi.main import main
 
 PROGRAM = (sys.executable, "-m", "poqi")
+QUESTION = "-n 4 -f 1 --network asynchronous --predictions ?AAB --views 1"
 VIOLATED = (
     *PROGRAM,
-    *(
-        "check",
-        "-n",
-        "4",
-        "-f",
-        "1",
-        "--network",
-        "asynchronous",
-        "--predictions",
-        "?AAB",
-        "--views",
-        "1",
-    ),
-    *("--reading", "check_final=no", "--property", "decided-validity"),
+    *f"check {QUESTION} --reading check_final=no --property decided-validity".split(),
 )
 
 

@@ -15,6 +15,8 @@ from poqi_common import progress
 from poqi_common.progress import StepProgress, TaskProgress
 from poqi_common.terminal import end_with, fitted
 
+CHECK = "check -n 4 -f 1 --network asynchronous --predictions ?AAB --views 1"
+
 
 @pytest.mark.parametrize(
     ("progress", "line"),
@@ -50,19 +52,7 @@ def test_sentences_are_as_wide_as_the_terminal(
     monkeypatch: pytest.MonkeyPatch, capsys: pytest.CaptureFixture[str]
 ) -> None:
     """Sentences are wrapped, but lines with a command are not, so that people can copy them."""
-    command = [
-        "check",
-        "-n",
-        "4",
-        "-f",
-        "1",
-        "--network",
-        "asynchronous",
-        "--predictions",
-        "?AAB",
-        "--views",
-        "1",
-    ]
+    command = CHECK.split()
     assert main(command) == 1
     whole = capsys.readouterr().out
     assert max(map(len, whole.splitlines())) > 100
@@ -88,19 +78,7 @@ def test_a_verdict_has_a_colour_on_a_terminal(
 ) -> None:
     monkeypatch.delenv("NO_COLOR", raising=False)
     monkeypatch.setattr("sys.stdout.isatty", lambda: True)
-    command = [
-        "check",
-        "-n",
-        "4",
-        "-f",
-        "1",
-        "--network",
-        "asynchronous",
-        "--predictions",
-        "?AAB",
-        "--views",
-        "1",
-    ]
+    command = CHECK.split()
     assert main(command) == 1
     out = capsys.readouterr().out
     assert "\x1b[32mholds\x1b[0m" in out

@@ -23,35 +23,10 @@ from poqi_common.output import (
     write_result,
 )
 
-CHECK = [
-    "check",
-    "-n",
-    "4",
-    "-f",
-    "1",
-    "--network",
-    "asynchronous",
-    "--predictions",
-    "?AAB",
-    "--views",
-    "1",
-]
+GROUP = "-n 4 -f 1 --network asynchronous"
+CHECK = f"check {GROUP} --predictions ?AAB --views 1".split()
 CHECK += ["--reading", "check_final=no", "--property", "decided-validity"]
-SIMULATE = [
-    "simulate",
-    "-n",
-    "4",
-    "-f",
-    "1",
-    "--samples",
-    "1",
-    "--network",
-    "asynchronous",
-    "--runs",
-    "4",
-    "--seed",
-    "1",
-]
+SIMULATE = f"simulate {GROUP} --samples 1 --runs 4 --seed 1".split()
 STORED = Path(__file__).parents[2] / "traces/golden/forged_final.itf.json"
 Capture = pytest.CaptureFixture[str]
 
