@@ -159,10 +159,10 @@ class SearchFolder:
             self._read |= about.read
         elif about.python not in ("", _PYTHON):
             raise _OutdatedError(f"is of Python {about.python}, which compiles code differently")
-        elif not about.python and hashes != protocol.with_paths:
-            raise _OutdatedError(f"by PoQI {about.poqi} had other paths or parameters")
+        elif not about.python and (about.definition, hashes) != (hashes[0], protocol.with_paths):
+            raise _OutdatedError(f"by PoQI {about.poqi} had other paths, parameters or Python")
         elif about.definition not in (protocol.definition, protocol.with_paths[0]):
-            raise self.refusal(_ANOTHER if about.python else f"{_ANOTHER} or of Python")
+            raise self.refusal(_ANOTHER)
         else:
             raise self.refusal("with other values or code that the protocol uses")
 
