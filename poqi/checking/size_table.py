@@ -138,6 +138,9 @@ def _list_remarks(result: SizeResult) -> Iterator[str]:
             reason += "; --max-seconds gives each size more"
         if entry.result.method is CheckMethod.ASSUMED:
             (reason,) = entry.as_row().details
+        elif entry.result in report.scope.results_for_any_samples:
+            proof = f"{entry.as_row().details[0]}, for any number of samples"
+            reason = "; ".join(filter(None, [proof, reason]))
         if reason:
             names.setdefault(reason, []).append(entry.name)
     yield from (f"{joined(some)}: {reason}" for reason, some in names.items())

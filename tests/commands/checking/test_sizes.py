@@ -82,7 +82,7 @@ def test_each_row_appears_before_the_next_size_is_checked(checks, capsys) -> Non
         ("--samples 1", {"samples": 1}, "; 1 sample,"),
         ("--network asynchronous", {"network": "asynchronous"}, "asynchronous network"),
         ("--fault none", {}, "no faulty node"),
-        ("--profile hardened", {"network": "asynchronous"}, "; 2 samples, 2 labels"),
+        ("--profile hardened", {"network": "asynchronous"}, "; 2 samples (any number"),
         ("--profile hardened --fault crash", {}, "2 ballots each"),
         ("--property unanimity", {"names": ("unanimity",)}, "N  f  unanimity\n"),
         ("--max-seconds 5 --verbose", {"seconds": 5}, "\nScope\n"),
@@ -293,3 +293,12 @@ def test_a_real_pipe_tells_whether_its_reader_has_left(has_left, before) -> None
         if has_left:
             reader.close()
         assert subprocess.call([sys.executable, "-c", program], stdout=writer) == 10 + has_left
+
+
+@pytest.mark.slow  # Searches outcomes.
+def test_only_the_proved_cells_are_said_to_cover_any_number_of_samples(capsys) -> None:
+    asked = "-n 4-4 -f 1 --profile synchronous --property agreement"
+    assert check(asked) == 0
+    assert "Dolev and Strong), for any number of samples" in capsys.readouterr().out
+    assert check(f"{asked} --reading outcome=vote") == 0
+    assert "for any number of samples" not in capsys.readouterr().out
