@@ -12,7 +12,6 @@ from poqi_checker.budget import Limits, Resource
 from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
 from poqi_checker.poqi_protocol.assumptions.added_messages import require_usable_messages
 from poqi_checker.poqi_protocol.assumptions.non_labels import list_sent_non_labels
-from poqi_checker.poqi_protocol.assumptions.outcome_types import OutcomeTypeError, blaming_types
 from poqi_checker.poqi_protocol.conformance.shipped import noting_edited_outcome
 from poqi_checker.poqi_protocol.planner.conclusion import conclude
 from poqi_checker.poqi_protocol.planner.late_samples import try_outcome_types, with_late_samples
@@ -28,6 +27,7 @@ from poqi_checker.question import Question
 from poqi_checker.safeguards import Safeguards
 from poqi_checker.verdict import Verdict
 from poqi_common.rule_errors import blame_edit
+from poqi_traces.outcome_types import blame_outcome
 
 _HANDLE_NON_LABELS = (
     "liars send an abstention or None wherever your validation accepts it, so handle it in that "
@@ -60,23 +60,24 @@ def answer(
         try:
             if question.has_edited_outcome:
                 try_outcome_types(question)
-            with blaming_types(question.config):
-                ask_in_order(partial)
-                found = with_tested_premises(question, conclude(partial))
-                found = with_late_samples(question, found, partial.limits_left(), report)
+            ask_in_order(partial)
+            found = with_tested_premises(question, conclude(partial))
+            found = with_late_samples(question, found, partial.limits_left(), report)
             return with_deciding_bounds(question, found)
-        except OutcomeTypeError as error:
-            names = [result.name for result in partial.found.results if result.run is None]
-            partial.take(
-                PropertyResult(one, Verdict.UNDETERMINED, reason=str(error)) for one in names
-            )
-            partial.give_up(question.properties, Resource.TURN)
-            return partial.whole()
         except UndeclaredPartError as error:
             declared = tuple(map(error.declared_in, question.properties))
             question = replace(question, properties=declared)
         except Exception as error:
+            if (wrong := blame_outcome(error)) is not None:
+                return _keep_only_violations(partial, str(wrong))
             blamed = blame_edit(error)
             if blamed and list_sent_non_labels(question.config, question.safeguards):
                 raise RuleRaisesError(f"{blamed}; {_HANDLE_NON_LABELS}") from error
             raise
+
+
+def _keep_only_violations(partial: PartialAnswer, reason: str) -> QuestionResult:
+    names = [result.name for result in partial.found.results if result.run is None]
+    partial.take(PropertyResult(one, Verdict.UNDETERMINED, reason=reason) for one in names)
+    partial.give_up(partial.question.properties, Resource.TURN)
+    return partial.whole()

@@ -107,6 +107,9 @@ def failure(error: BaseException, arguments: Sequence[str]) -> tuple[str, Exit]:
     codec = sys.modules.get("poqi_traces.itf.codec")
     if codec is not None and isinstance(error, codec.UnstorableError):
         return str(error), Exit.MISUSE
+    outcome_types = sys.modules.get("poqi_traces.outcome_types")
+    if outcome_types is not None and (wrong := outcome_types.blame_outcome(error)):
+        return str(wrong), Exit.MISUSE
     if sys.flags.dev_mode:
         raise error
     if isinstance(error, ModuleNotFoundError) and (advice := advice_for(error.name)):

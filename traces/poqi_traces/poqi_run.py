@@ -11,6 +11,7 @@ from poqi_core.runs.endless_runs import ONLY_TESTED, violation_in_the_end
 from poqi_core.runs.possible_events import DepartureError, ExecutedStep, Execution
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.ongoing import OngoingRun, StepText
+from poqi_traces.outcome_types import check_settled
 from poqi_traces.text.departures import refusal_in_words, value_in_words
 from poqi_traces.text.steps import describe_step
 from poqi_traces.trace import Breach, Snapshot
@@ -81,13 +82,16 @@ class PoqiRun(Execution, OngoingRun[Delivery, RecordedStep]):
 
         Raises:
             DepartureError: the event is not possible at this point.
+            OutcomeTypeError: an edited outcome has a result of another type.
         """
         try:
-            self.executed_steps.append(super().perform(delivery))
+            executed = super().perform(delivery)
         except DepartureError as error:
             reason = refusal_in_words(error, self.run)
             raise DepartureError(error.step, reason) from None
-        return self.executed_steps[-1]
+        check_settled(self.run.config, executed.before, executed.outputs)
+        self.executed_steps.append(executed)
+        return executed
 
     def take(self, step: Delivery) -> bool:
         """Take ``step``, and return whether it was possible."""

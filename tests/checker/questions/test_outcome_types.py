@@ -1,5 +1,7 @@
-"""A result of another type leaves a check undetermined with its cause, wherever that meets it."""
+"""A result of another type leaves a check undetermined, and stops any other command."""
 
+from functools import partial
+from pathlib import Path
 from random import Random
 
 import pytest
@@ -46,10 +48,13 @@ WRONG = {
 QUESTIONS = (
     {"profile": "hardened"},
     {"profile": "synchronous"},
-    {"profile": "hardened", "network": "lossy", "losses": 1, "samples": 1},
-    {"profile": "hardened", "engine": "reduced", "predictions": "AAB?"},
     {"profile": "synchronous", "fault": "crash", "readings": {"outcome": "vote"}},
 )
+WITH_STATED_SAMPLES = (
+    {"profile": "hardened", "network": "lossy", "losses": 1, "samples": 1},
+    {"profile": "hardened", "engine": "reduced", "predictions": "AAB?"},
+)
+LATE = "sample > 2"
 
 
 def return_instead(monkeypatch, result: str, condition: str = "True") -> None:
@@ -66,10 +71,20 @@ def assert_is_undetermined(found, cause: str) -> None:
 @pytest.mark.parametrize("result", WRONG)
 def test_any_wrong_part_is_named(result, monkeypatch):
     random = Random(result)
-    return_instead(monkeypatch, result, random.choice(["True", "sample > 2", "len(nodes) == 4"]))
+    condition = random.choice(["True", LATE, "len(nodes) == 4"])
+    return_instead(monkeypatch, result, condition)
     name = random.choice(["agreement", "decided-validity", "reward-consistency", "termination"])
-    found = poqi.check(4, 1, name, workers=1, **random.choice(QUESTIONS))
-    assert_is_undetermined(found, WRONG[result])
+    question = random.choice(QUESTIONS if condition == LATE else QUESTIONS + WITH_STATED_SAMPLES)
+    assert_is_undetermined(poqi.check(4, 1, name, workers=1, **question), WRONG[result])
+
+
+@pytest.mark.slow
+def test_no_wrong_result_is_sought_beyond_the_stated_samples(monkeypatch):
+    take_steps_as_proved(monkeypatch)
+    return_instead(monkeypatch, AS_LIST, LATE)
+    ask = partial(poqi.check, 4, 1, "decided-validity", profile="hardened", workers=1)
+    assert ask(samples=1).holds
+    assert_is_undetermined(ask(), WRONG[AS_LIST])
 
 
 @pytest.mark.slow
@@ -117,3 +132,31 @@ def test_no_proof_of_an_outcome_passes_with_a_rare_wrong_type(monkeypatch):
     return_instead(monkeypatch, RESULT.replace("tuple(after)", "list(rewards)"), "view == 77")
     for prove in wrong_outcome, partial_outcome:
         assert "rewards as a tuple" in prove(Config(4, 1, HARDENED)).reason
+
+
+CRASH = Path(__file__).parents[3] / "traces/examples/crash-conflict.itf.json"
+OTHER_COMMANDS = (
+    "evaluate --profile hardened --samples 6",
+    "evaluate --profile synchronous --samples 6 --faulty-nodes 6",
+    "experiment --methods hardened --attacks colluding --liars 0 1 --samples 6 --workers 1",
+    f"trace replay {CRASH} --profile hardened",
+    f"trace replay {CRASH} --profile synchronous",
+    "simulate -n 4 -f 1 --profile synchronous --samples 4 --workers 1",
+)
+
+
+@pytest.mark.slow_after_first
+@pytest.mark.parametrize("result", WRONG)
+def test_no_other_command_goes_on_with_a_wrong_result(result, monkeypatch, capsys):
+    return_instead(monkeypatch, result, Random(result).choice(["True", LATE]))
+    for command in OTHER_COMMANDS:
+        assert main(command.split()) == 2, command
+        assert WRONG[result] in " ".join(capsys.readouterr().err.split()), command
+
+
+def test_a_vote_does_not_round_a_fraction_to_a_label(monkeypatch):
+    return_instead(
+        monkeypatch, with_fact("Decided(sample, Fraction(1, 2), 0, DecisionRule.MEDIAN)")
+    )
+    with pytest.raises(ValueError, match="no int"):
+        poqi.agree([[0, 1], [0, 1], [1, 1], [1, 1]])

@@ -7,7 +7,6 @@ from dataclasses import replace
 from typing import NamedTuple, Self, TypeAlias
 
 from poqi_checker.budget import check_budget, count_work
-from poqi_checker.poqi_protocol.assumptions.outcome_types import OutcomeTypeError, check_settled
 from poqi_checker.poqi_protocol.results.counterexamples import RuleError, require_same_result
 from poqi_common.rule_errors import describe_rule_error
 from poqi_core.config import Config
@@ -22,6 +21,7 @@ from poqi_core.runs.possible_events import ExecutedStep, Execution
 from poqi_core.runs.run import Delivery, Run
 from poqi_core.step import step
 from poqi_traces.effects import has_effect
+from poqi_traces.outcome_types import blame_outcome, check_settled
 
 Result: TypeAlias = tuple[NodeState, tuple[Output, ...]]
 """What ``step`` returns."""
@@ -55,10 +55,8 @@ def checked_step(config: Config, state: NodeState, event: Event) -> Result:
         after, outputs = step(config, state, event)
         if after.sample != state.sample:
             check_settled(config, state, outputs)
-    except OutcomeTypeError:
-        raise
     except Exception as error:
-        raise RuleRaisesError.of(error) from error
+        raise blame_outcome(error) or RuleRaisesError.of(error) from error
     return after, outputs
 
 

@@ -21,6 +21,7 @@ from poqi_core.node.rule_names import Clause
 from poqi_core.node.step_outputs import AppliedRule
 from poqi_core.runs.possible_events import Execution
 from poqi_core.runs.run import Run
+from poqi_traces.outcome_types import OutcomeTypeError
 
 RULES = {clause.name.lower().replace("_", "-"): clause for clause in Clause}
 """The name by which a user knows a rule, such as ``most-honest`` -> the rule."""
@@ -57,7 +58,7 @@ def measure_coverage(question: Question, budget: Budget) -> RuleCoverage:
                 uses = _find_first_uses(run)
         except ExhaustedError:
             break
-        except RuleError as raised:
+        except (RuleError, OutcomeTypeError) as raised:
             error = error or str(raised)
             continue
         runs += 1

@@ -14,7 +14,6 @@ from fractions import Fraction
 from itertools import pairwise
 from typing import TypeGuard
 
-from poqi_checker.poqi_protocol.assumptions.outcome_types import type_obligations
 from poqi_checker.poqi_protocol.conformance.invariant import Obligations
 from poqi_core.config import Config
 from poqi_core.messages.message_types import Evidence
@@ -28,6 +27,7 @@ from poqi_core.node.step_outputs import (
     Undecided,
 )
 from poqi_core.protocols.outcome_from_evidence import Fact, compute_outcome
+from poqi_traces.outcome_types import type_obligations
 
 
 def _may_win(config: Config, labels: Sequence[Label], label: Label) -> bool:

@@ -24,7 +24,6 @@ from poqi_checker.budget import Budget, ExhaustedError, bounded_by, check_budget
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.byzantine import EvidenceAdversary, accepted_forgeries
 from poqi_checker.poqi_protocol.adversary.planned_evidence import play_evidence
-from poqi_checker.poqi_protocol.assumptions.outcome_types import OutcomeTypeError, checked_outcome
 from poqi_checker.poqi_protocol.assumptions.symmetry import ignores_order_of_nodes
 from poqi_checker.poqi_protocol.conformance.check import treats_samples_alone
 from poqi_checker.poqi_protocol.results.declared_parts import guarded
@@ -41,6 +40,7 @@ from poqi_core.properties import (
     property_named,
 )
 from poqi_core.protocols.outcome_from_evidence import SampleOutcome, compute_outcome
+from poqi_traces.outcome_types import OutcomeTypeError, checked_outcome
 
 SAMPLES_INTERACT = CausedByRules(
     "under these rules, a sample depends on more than its own evidence"

@@ -1,23 +1,23 @@
-"""The types of an outcome's result, on which searches, properties and traces rely.
+"""The types of an outcome's result, on which searches, replays and simulations rely.
 
 The proofs of an outcome have the same obligations, so the executor reads this module.
 """
 
 from collections.abc import Iterable, Iterator
-from contextlib import contextmanager
 from traceback import walk_tb
 
-from poqi_checker.poqi_protocol.results.counterexamples import RuleError
 from poqi_core.config import Config
 from poqi_core.messages.message_types import Evidence
 from poqi_core.messages.valid_evidence import number_of_inputs
+from poqi_core.node.node_in_step import Node
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import Decided, DecisionRule, Settled, Undecided
 from poqi_core.protocols.outcome_from_evidence import Fact, SampleOutcome, compute_outcome
+from poqi_core.runs.lock_step_rounds import RoundRules
 from poqi_traces.text.words import evidence_letters
 
 
-class OutcomeTypeError(RuleError):
+class OutcomeTypeError(ValueError):
     """An edited outcome returns something that nodes, properties or traces cannot use."""
 
 
@@ -79,17 +79,21 @@ def check_settled(config: Config, before: NodeState, outputs: Iterable[object]) 
             before = before._replace(view=outcome.view, rewards=outcome.rewards)
 
 
-@contextmanager
-def blaming_types(config: Config) -> Iterator[None]:
-    """Turn a ``TypeError`` into an :class:`OutcomeTypeError`, if an outcome is its cause.
+def blame_outcome(error: BaseException) -> OutcomeTypeError | None:
+    """Return the wrong result of an outcome that is behind ``error``; None if there is none.
 
-    Lock-step rounds look ahead with steps of their own, and hash the results before any check.
+    The core uses a result before its caller can check it: ``settle`` takes it apart, and lock-step
+    rounds look ahead with steps of their own, whose results they hash.
     """
+    if not isinstance(error, AttributeError | TypeError):
+        return error if isinstance(error, OutcomeTypeError) else None
     try:
-        yield
-    except TypeError as error:
         for frame, _ in walk_tb(error.__traceback__):
-            before, outputs = map(frame.f_locals.get, ("before", "outputs"))
-            if isinstance(before, NodeState) and isinstance(outputs, tuple):
-                check_settled(config, before, outputs)
-        raise
+            match frame.f_code.co_name, dict(frame.f_locals):
+                case "settle", {"node": Node() as node, "evidence": evidence}:
+                    checked_outcome(node.config, node.state, node.state.sample, evidence)
+                case _, {"self": RoundRules(_run=run), "before": before, "outputs": outputs}:
+                    check_settled(run.config, before, outputs)
+    except Exception as cause:  # An outcome that raises has no result to blame.
+        return cause if isinstance(cause, OutcomeTypeError) else None
+    return None
