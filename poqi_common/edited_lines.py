@@ -49,6 +49,8 @@ class LineWatch:
         for file, module in _list_modules():
             if is_watched(file) and (file in edited or file not in shipped):
                 self._add_module(module, shipped[file]["outlines"] if file in shipped else {})
+        self.edited = self.list_unreached()
+        """All edited lines, in order."""
         self._done: set[int] = set()
         """The identities of the code whose calls are of no more interest."""
         self._caches = list(_list_caches())
@@ -76,6 +78,11 @@ class LineWatch:
         """Return the edited lines that were not executed, in order."""
         places = ((code.co_filename, line) for code in self._left for line in self._left[code])
         return tuple(sorted({SourceLine(name_file(file), line) for file, line in places}))
+
+    def list_taken(self) -> tuple[int, ...]:
+        """Return the lines that were executed, as indices into :attr:`edited`."""
+        left = set(self.list_unreached())
+        return tuple(index for index, line in enumerate(self.edited) if line not in left)
 
     def leave_out(self, reached: Container[SourceLine]) -> None:
         """Count these lines as executed."""

@@ -7,8 +7,6 @@ and say so.
 
 import json
 import shutil
-import subprocess
-import sys
 from pathlib import Path
 from typing import Any
 
@@ -76,21 +74,6 @@ def test_a_rule_that_orders_labels(tmp_path: Path) -> None:
     )
     (unanimity,) = found["results"]
     assert (unanimity["verdict"], unanimity["predictions"]) == ("violated", "?BB")
-
-
-@pytest.mark.slow  # Checks an edited copy of the core.
-def test_votes_that_expire_and_come_again(tmp_path: Path) -> None:
-    """The checker notices if a repeated vote can have an effect.
-
-    The ordered search relies on the rule that a repeated vote has no effect.  The test edits the
-    protocol so that the primary's proposal deletes all votes against the primary.  If such a vote
-    is repeated, it counts again.
-    """
-    wiped = "agreed=agrees)", "agreed=agrees, objectors=0)"
-    copy_with(tmp_path, "protocols/published.py", ("def on_preprepare", *wiped))
-    test = "import poqi_checker.poqi_protocol.all_nodes.premises as it, poqi_core, sys; "
-    test += "sys.exit(7 + it.ignored_events_have_no_effect(poqi_core.Config(4, 1, samples=1)))"
-    assert subprocess.run([sys.executable, "-c", test], cwd=tmp_path, check=False).returncode == 7
 
 
 def test_a_changed_checker_tries_the_core_again(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -31,12 +31,9 @@ def list_unreached_fields(scope: Scope) -> dict[str, object]:
 
 def _describe_runs(scope: Scope, unreached: UnreachedLines) -> str:
     question, runs = scope.question, counted(unreached.random_runs, "random run")
-    if question.abstract:
-        runs += " and the abstract search"
+    if unreached.is_searched:
+        runs += " and the abstract search" if question.abstract else " and the search"
     runs += f" with {question.samples_in_words}"
-    if (searched := unreached.searched) is not None:
-        cases = f"{searched.finished:,} of {counted(searched.cases, 'case')}"
-        runs += f" and a plain search in rounds that finished {cases}"
     stopped_by = unreached.stopped_by
     return runs if stopped_by is None else f"{runs} (then {STOP_REASONS[stopped_by]})"
 

@@ -10,48 +10,37 @@ The search leaves out two kinds of lies:
 - A prepare or commit that a node only counts, until an honest node is in the same tally.  Liars
   alone are no quorum, so the lie can as well come then.  This is the one *reduction*.
 
-It also skips the messages that the rules say they ignore (:mod:`.all_nodes.premises`).  For edited
-rules all this is only tested, so it can only speed up the search for a violation.  Without liars
-they skip nothing, and can hold.
+For edited rules that is only tested, so with liars the search can only seek a violation.  The steps
+come from the memory, which also tells what a node ignores for good.
 """
 
 from collections import OrderedDict, defaultdict
-from collections.abc import Hashable, Sequence
-from functools import cache, partial
+from collections.abc import Sequence
+from functools import cache
 from typing import NamedTuple
 
 from poqi_checker.budget import Budget, ExhaustedError, check_budget, count_work
 from poqi_checker.instance import Instance
-from poqi_checker.poqi_protocol.adversary.byzantine import label_messages
+from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
 from poqi_checker.poqi_protocol.adversary.ordered_rounds import Move, OrderedRounds, Packet, World
 from poqi_checker.poqi_protocol.adversary.ordered_runs import fits_a_trace
 from poqi_checker.poqi_protocol.all_nodes.dropped_copies import with_every_copy
 from poqi_checker.poqi_protocol.all_nodes.equal_messages import find_counted_copy
+from poqi_checker.poqi_protocol.all_nodes.node_events import NodeEvents
 from poqi_checker.poqi_protocol.all_nodes.observers import RecordObserver
-from poqi_checker.poqi_protocol.all_nodes.postponed_votes import (
-    find_voters,
-    is_only_counted,
-)
-from poqi_checker.poqi_protocol.all_nodes.premises import (
-    can_postpone_votes,
-    ignored_events_have_no_effect,
-)
+from poqi_checker.poqi_protocol.all_nodes.postponed_votes import find_voters, is_only_counted
+from poqi_checker.poqi_protocol.all_nodes.premises import can_postpone_votes
 from poqi_checker.poqi_protocol.all_nodes.records import Facts
+from poqi_checker.poqi_protocol.all_nodes.remembered_rules import RememberedRules
 from poqi_checker.poqi_protocol.all_nodes.shared_rules import WORK_OF_AN_EVENT, SharedRules
-from poqi_checker.poqi_protocol.all_nodes.system import PoqiSystem
-from poqi_checker.poqi_protocol.assumptions.other_views import heeds_other_views
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_core.history import Record
 from poqi_core.interning import Numbering
-from poqi_core.messages.events import Event, Received
-from poqi_core.messages.message_types import LABEL_MESSAGES, view_of
-from poqi_core.node.early_messages import can_affect, is_ahead
+from poqi_core.messages.events import Event
 from poqi_core.node.state import NodeState, awaited_sample
-from poqi_core.node.step_outputs import IgnoredEvent
 from poqi_core.properties import Property
 from poqi_core.runs.run import Delivery, Run
-from poqi_traces.effects import results_in
 
 
 class _State(NamedTuple):
@@ -78,15 +67,12 @@ class OrderedSearch:
         self.transitions = 0
         self._cases, self._properties = cases, properties
         first, config = cases[0], cases[0].config
-        has_liars = first.fault.forges and bool(first.byzantine)
-        has_few_liars = has_liars and len(first.byzantine) < config.quorum
-        # The tests of the premises have few of the values of a field that liars vary, and
+        has_few_liars = first.fault.forges and 0 < len(first.byzantine) < config.quorum
+        # The tests of the premise have few of the values of a field that liars vary, and
         # only the shipped timers.
         is_usual = not (first.read_fields or first.safeguards.has_other_timers)
-        is_usual &= has_liars or not first.safeguards.are_rules_edited
         self._reduces = reduces and has_few_liars and is_usual and can_postpone_votes(config)
-        self._skips_ignored = is_usual and ignored_events_have_no_effect(config)
-        self._rules = SharedRules(first.run("rounds", ()))
+        self._rules = RememberedRules(first.run("rounds", ()))
         self._rounds = OrderedRounds(self._rules, first.honest)
         self._observers = [RecordObserver(case, properties) for case in cases]
         self._recorder = self._observers[0].recorder
@@ -100,15 +86,10 @@ class OrderedSearch:
         self._is_cut_off = False
         self._without_trace: set[Property] = set()
         self._lacking_copies: set[Property] = set()
-        self._all_lies = list(label_messages(first)) if first.fault.forges else []
-        self._lies_left: dict[tuple[int | None, Hashable], list[int]] = {}
-        """A node's state and stage -> the lies that may still have an effect in that stage."""
-        self._stage = partial(PoqiSystem(first).stage, 0)
-        self._lies_of_view = cache(self._list_lies_of_view)
+        self._events = NodeEvents(first, self._rules, byzantine_messages)
         self._lies = cache(self._list_lies)
         self._split = cache(self._split_cases)
         self._observe = cache(self._extend_record)
-        self._ignores = cache(self._ignores_for_good)
 
     def explore(self, budget: Budget) -> None:
         """Search until all states are visited, or all properties are violated.
@@ -196,38 +177,15 @@ class OrderedSearch:
 
     def _list_lies(self, state: int) -> list[int]:
         """Return the lies that are broadcast for the sake of a node in ``state``."""
-        rules, before = self._rules, self._rules.states.values[state]
-        tried = self._list_lies_to_try(state) if rules.is_within_limits(state) else []
-        count_work(WORK_OF_AN_EVENT * len(tried))
-        lies, left = [], []
-        for lie in tried:
-            event = rules.events.values[lie]
-            after, outputs = rules.step(before, event)
-            reason = outputs[0].reason if isinstance(outputs[0], IgnoredEvent) else None
-            if reason is None:
-                if results_in(outputs) or not self._can_come_later(before, after, event):
-                    lies.append(lie)
-            if reason is None or not reason.lasts:
-                left.append(lie)
-        self._lies_left[state, self._stage(before)] = left
-        return lies
-
-    def _list_lies_to_try(self, state: int) -> list[int]:
-        """Return the lies of the node's view, except those that it has ignored in this stage."""
-        node = self._rules.states.values[state]
-        earlier = self._rules.came_from.get(state), self._stage(node)
-        if self._skips_ignored and earlier in self._lies_left:
-            return self._lies_left[earlier]
-        return self._lies_of_view(node.view)
-
-    def _list_lies_of_view(self, view: int) -> list[int]:
-        tries_all = not self._skips_ignored or heeds_other_views(self._cases[0].config)
-        lies = []
-        for lie in self._all_lies:
-            assert isinstance(lie.message, LABEL_MESSAGES)
-            if tries_all or view_of(lie.message) == view:
-                lies.append(self._rules.events.number(lie))
-        return lies
+        if not self._rules.is_within_limits(state):
+            return []
+        loud, noted = self._events.tried(state)
+        states, events = self._rules.states.values, self._rules.events.values
+        return loud + [
+            lie
+            for lie, after in noted.items()
+            if not self._can_come_later(states[state], states[after], events[lie])
+        ]
 
     def _can_come_later(self, before: NodeState, after: NodeState, lie: Event) -> bool:
         """Return whether the node only counts ``lie``, in a tally without an honest node."""
@@ -240,36 +198,18 @@ class OrderedSearch:
         world, records = move.world, list(state.records)
         for place, before, event in move.steps:
             records[place] = self._observe(records[place], before, event)
-        if self._skips_ignored:
-            world = World(
-                world.nodes, self._heeded(world, world.due), self._heeded(world, world.sent)
-            )
-        return _State(world, tuple(records))
+        due, sent = self._heeded(world, world.due), self._heeded(world, world.sent)
+        return _State(World(world.nodes, due, sent), tuple(records))
 
     def _heeded(self, world: World, packets: tuple[Packet, ...]) -> tuple[Packet, ...]:
         """Return ``packets`` without those that all their recipients ignore."""
         kept = []
         for packet in packets:
             for place in packet.places:
-                if not self._ignores(world.nodes[place].state, packet.event):
+                if not self._events.is_stale(world.nodes[place].state, packet.event):
                     kept.append(packet)
                     break
         return tuple(kept)
-
-    def _ignores_for_good(self, state: int, event: int) -> bool:
-        """Return whether a node ignores a message now, and by the tested premises also later."""
-        rules, config = self._rules, self._cases[0].config
-        if not rules.is_within_limits(state):
-            return True
-        node, received = rules.states.values[state], rules.events.values[event]
-        assert isinstance(received, Received)
-        if not can_affect(config, node, received.message):
-            return True
-        # A reason lasts only until the node gets a sample, or reaches the view of the message.
-        if node.prediction is None or is_ahead(node, received.message):
-            return False
-        first = rules.effect(state, event).outputs[0]
-        return isinstance(first, IgnoredEvent) and first.reason.lasts
 
     def _extend_record(self, record: int, state: int, event: int) -> int:
         effect = self._rules.effect(state, event)

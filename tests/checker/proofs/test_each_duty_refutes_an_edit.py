@@ -15,7 +15,6 @@ from poqi_checker.poqi_protocol.conformance.check import missed_duty
 from poqi_checker.poqi_protocol.conformance.concrete_checks import refused_label, wrong_first_state
 from poqi_checker.poqi_protocol.conformance.kinds import BufferKind, Proved, StepKind
 from poqi_checker.poqi_protocol.conformance.retry_duties import check_retries
-from poqi_checker.poqi_protocol.proofs.duty_formulas import all_duties
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.symbolic.solver import Solver
 from poqi_core import Config
@@ -31,6 +30,7 @@ from poqi_core.node import early_messages, message_validity, state
 from poqi_core.protocols import hardened
 from poqi_core.readings import HARDENED
 from tests.checker.helpers.edited_functions import edit
+from tests.checker.helpers.every_duty import all_duties
 
 STEP = sys.modules["poqi_core.step"]
 WORK = 10**9

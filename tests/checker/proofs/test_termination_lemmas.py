@@ -3,10 +3,10 @@
 import pytest
 import z3
 
-from poqi_checker.poqi_protocol.proofs.duty_formulas import all_duties
 from poqi_checker.poqi_protocol.proofs.induction import QuantifiedLemma
 from poqi_checker.poqi_protocol.proofs.solver import ProofVerdict
 from poqi_checker.poqi_protocol.proofs.termination import TERMINATION_THEOREM, queries
+from tests.checker.helpers.every_duty import all_duties
 
 NEEDED_BY = {
     "input": [

@@ -15,11 +15,13 @@ import pytest
 import poqi
 from poqi.checking.scope import Scope
 from poqi.checking.unreached_notes import describe_unreached
-from poqi_checker.budget import Resource
+from poqi_checker.answer import answer as answer_question
+from poqi_checker.budget import Limits, Resource
 from poqi_checker.poqi_protocol.adversary.simulation import run_without_faults
 from poqi_checker.poqi_protocol.planner import unreached_edits
 from poqi_checker.poqi_protocol.planner.conclusion import conclude
 from poqi_checker.poqi_protocol.planner.effort import Effort
+from poqi_checker.poqi_protocol.results import unreached_lines
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_common import syntax_digests
@@ -46,19 +48,22 @@ def _own_cache(monkeypatch, tmp_path) -> None:
 @pytest.fixture
 def _little_work(monkeypatch) -> None:
     monkeypatch.setattr(Effort, "first_runs", 12)
-    monkeypatch.setattr(unreached_edits, "WORK", 20_000)
 
 
 def concluded(question, **limits):
-    """Return the answer, if the plain search has said that every property holds."""
+    """Return the answer, if a method without steps has said that every property holds."""
     notice_edits()
     partial = begun(question, **limits)
-    partial.take(holding(one.name, method=CheckMethod.STATE_SETS) for one in question.properties)
+    partial.take(holding(one.name, method=CheckMethod.COMPOSED) for one in question.properties)
     return conclude(partial)
 
 
-def named(question) -> list[int]:
-    answer = concluded(question)
+def searched(question):
+    return answer_question(question, Limits(workers=1))
+
+
+def named(question, ask=concluded) -> list[int]:
+    answer = ask(question)
     assert answer
     return [line for _, line in answer.unreached.lines] if answer.unreached else []
 
@@ -181,15 +186,15 @@ def test_the_cache_keeps_the_lines_of_one_question(monkeypatch) -> None:
     insert(monkeypatch, published, "_decide", 4, "if label == 1:\n    _ = 0")
     question = asked(**SMALL | {"case": "AAA"})
     first = concluded(question).unreached
-    assert (len(first.lines), first.searched.finished) == (1, 1)
+    assert len(first.lines) == 1
     assert named(asked(**SMALL | {"case": "BBB"})) == []
     monkeypatch.setattr(unreached_edits, "run_of", None)
     assert concluded(question).unreached == first
 
 
 def test_shipped_rules_pay_nothing(monkeypatch) -> None:
-    monkeypatch.setattr(unreached_edits, "LineWatch", None)
-    assert concluded(asked(**SMALL)).unreached is None
+    monkeypatch.setattr(unreached_lines, "LineWatch", None)
+    assert searched(asked(**SMALL)).unreached is None
 
 
 @pytest.mark.slow
@@ -209,7 +214,7 @@ def test_shipped_rules_pay_nothing(monkeypatch) -> None:
             {"case": "ABB?", "nodes": 4},
             False,
         ),
-        # The tests of premises have more samples and labels, and the cross-check has fewer samples.
+        # The tests of premises have more samples and labels.
         ("on_sample", "event.prediction != 0", {}, False),
         ("on_sample", "node.config.samples == 1", {"case": "AA?,AA?"}, False),
         ("on_sample", "event.index == 1", {"case": "AA?,AA?"}, True),
@@ -223,17 +228,24 @@ def test_only_steps_of_the_question_count(function, condition, options, is_reach
     insert(monkeypatch, published, function, line, f"if {condition}:\n    _ = 0")
     readings = replace(PAPER, timeout="vote")
     question = asked(readings=readings, **SMALL | options)
-    assert (line + 1 not in named(question)) == is_reached
+    assert (line + 1 not in named(question, searched)) == is_reached
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(("work", "is_reached"), [(0, False), (unreached_edits.WORK, True)])
-def test_the_plain_search_reaches_what_random_runs_miss(work, is_reached, monkeypatch) -> None:
-    monkeypatch.setattr(Effort, "first_runs", 2)
-    monkeypatch.setattr(unreached_edits, "WORK", work)
-    rare = "    if len(commits) == 3:\n        _ = 0\n    has_quorum ="
-    edit(monkeypatch, published, "_count_commit", "    has_quorum =", rare)
-    assert (named(asked(**SMALL | {"case": "AB?"})) == []) == is_reached
+@pytest.mark.parametrize(
+    "options",
+    [{}, {"network": "asynchronous"}, {"network": "lossy", "losses": 1}, {"engine": "reduced"}],
+)
+@pytest.mark.parametrize("function", ["_count_commit", "on_time_out"])
+def test_the_search_reaches_what_random_runs_miss(function, options, monkeypatch) -> None:
+    monkeypatch.setattr(unreached_edits, "draw_cases", lambda _: ())
+    text = inspect.getsource(getattr(published, function))
+    line = min(statement.lineno for statement in list_statements(text))
+    insert(monkeypatch, published, function, line, "_ = 0\nif node.id > 9:\n    _ = 1")
+    readings = replace(PAPER, timeout="vote")
+    question = asked(readings=readings, **SMALL | {"case": "?AA"} | options)
+    assert named(question) == [line, line + 1, line + 2]
+    assert named(question, searched) == [line + 2]
 
 
 @pytest.mark.slow
@@ -303,6 +315,4 @@ def test_the_command_names_the_lines_in_files_without_the_shipped_text(tmp_path:
         {"file": "poqi_core/protocols/published.py", "line": first},
         {"file": "poqi_core/protocols/published.py", "line": last},
     ]
-    assert fields["unreached_in"] == (
-        "30 random runs with 1 sample and a plain search in rounds that finished 1 of 1 case"
-    )
+    assert fields["unreached_in"] == "30 random runs and the search with 1 sample"

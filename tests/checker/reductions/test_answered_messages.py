@@ -15,7 +15,6 @@ from poqi_checker.poqi_protocol.adversary.player import Player
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
 from poqi_checker.poqi_protocol.adversary.uniform import play_uniformly
 from poqi_checker.poqi_protocol.all_nodes import premises
-from poqi_checker.poqi_protocol.all_nodes.premises import ignored_events_have_no_effect
 from poqi_checker.poqi_protocol.assumptions.answers import notes_what_it_answers
 from poqi_checker.poqi_protocol.assumptions.authors import ignores_impostors
 from poqi_checker.poqi_protocol.assumptions.other_views import heeds_other_views
@@ -127,11 +126,18 @@ def test_a_broadcast_goes_on_after_a_message_that_is_only_answered(engine, monke
 @pytest.mark.slow
 def test_only_a_method_that_skips_ignored_messages_names_that_premise(monkeypatch) -> None:
     monkeypatch.setattr(trust, "ignored_events_have_no_effect", lambda _: True)
-    question = small("agreement", network="rounds")
-    for method in CheckMethod.STATE_SETS, CheckMethod.REDUCED, CheckMethod.ORDERED:
+    published_rules = small("agreement", network="rounds")
+    repaired = asked("agreement", SYNCHRONOUS, network="rounds")
+    for question, method in (
+        (published_rules, CheckMethod.STATE_SETS),
+        (published_rules, CheckMethod.REDUCED),
+        (published_rules, CheckMethod.ORDERED),
+        (published_rules, CheckMethod.FAST),
+        (repaired, CheckMethod.REDUCED),
+    ):
         result = found(question, results=(holding("agreement", method=method),))
         named = trust.describe_trust([Scope("paper", question, result)])
-        assert ("ignored messages stay ignored" in named) == (method is CheckMethod.ORDERED)
+        assert ("ignored messages stay ignored" in named) == (question is repaired)
 
 
 @pytest.mark.slow
@@ -196,7 +202,6 @@ OUT_OF_TURN = "isinstance(message, PrePrepare) and sender != node.config.primary
 @pytest.mark.parametrize(
     ("one", "is_noticed"),
     [
-        (ANSWERS["early"], lambda case: not ignored_events_have_no_effect(case.config)),
         (ANSWERS["early"], lambda case: not views_are_independent(case.config)),
         (
             ("on_other_view", "_misplaced(node.state, message.view)", OBJECTS),
@@ -208,7 +213,7 @@ OUT_OF_TURN = "isinstance(message, PrePrepare) and sender != node.config.primary
         ),
         (("on_timer", "Reason.NOT_BINDING", OBJECTS), find_omitted_timer),
     ],
-    ids=["ignored events", "independent views", "other views", "impostors", "timers"],
+    ids=["independent views", "other views", "impostors", "timers"],
 )
 def test_the_tests_of_premises_notice_an_answer(one, is_noticed, monkeypatch) -> None:
     (case,) = small().instances()

@@ -92,14 +92,11 @@ def test_the_shipped_rules_hide_nothing(readings, options) -> None:
 
 @pytest.mark.slow  # Takes varied steps.
 @pytest.mark.parametrize("readings", [PAPER, replace(PAPER, timeout="vote", own_vote="returned")])
-def test_the_shipped_rules_stay_within_the_default_views(readings, monkeypatch) -> None:
+def test_the_shipped_rules_stay_within_the_default_views(readings) -> None:
     (bounds,) = list_tested_bounds(asked(readings=readings, samples=2))
     states = [one.after for one in list_node_steps(bounds.config)]
     assert max(state.view - state.opened for state in states) == bounds.views - 1
     assert all(map(bounds.run("", ()).is_within_limits, states))
-    # A check of the shipped rules also leaves out the rare states in this test.
-    with_safeguards(monkeypatch, are_rules_edited=True)
-    assert ignored_events_have_no_effect.__wrapped__.__wrapped__(bounds.config)
 
 
 @pytest.mark.slow  # Searches with a liar.
@@ -168,17 +165,12 @@ def test_a_harmless_edit_keeps_its_search_by_views_with_more_views(monkeypatch) 
 
 
 @pytest.mark.slow  # Tests edited rules.
-def test_a_lie_is_tried_again_if_a_late_view_changes_the_label(monkeypatch) -> None:
-    go_on_for(monkeypatch, 1)
-    old = "    agrees = "
-    new = (
-        "    if node.state.view - node.state.opened == node.config.conflict_after:\n"
-        "        own = message.label\n"
-        "        node.state = node.state._replace(prediction=own)\n"
-    )
-    edit(monkeypatch, published, "on_preprepare", old, new + old)
+@pytest.mark.parametrize("when", ["False", "True", "node.state.ballots.ballot == 3"])
+def test_a_vote_is_tried_again_if_it_was_ignored_only_for_now(when, monkeypatch) -> None:
+    new = f"Reason.DUPLICATE if {when} else Reason.EARLY"
+    edit(monkeypatch, hardened, "_prepared", "Reason.EARLY", new)
     notice_edits()
-    assert not ignored_events_have_no_effect(asked().config)
+    assert ignored_events_have_no_effect(asked(readings=HARDENED).config) == (when == "False")
 
 
 # Scores, and lies beyond the bounds

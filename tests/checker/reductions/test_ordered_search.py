@@ -8,6 +8,7 @@ import pytest
 from poqi_checker.budget import Budget
 from poqi_checker.poqi_protocol import ordered_search
 from poqi_checker.poqi_protocol.adversary.ordered_runs import play_in_order, up_to_ordered_violation
+from poqi_checker.poqi_protocol.all_nodes.shared_rules import SharedRules
 from poqi_checker.poqi_protocol.ordered_search import OrderedSearch
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_core.history import EVERY_FACET
@@ -76,10 +77,10 @@ def test_the_reduction_steps_aside_if_the_liars_are_a_quorum() -> None:
     assert [*search.violations] == ["unanimity"]
 
 
-def test_ignored_messages_and_lies_about_other_views_add_no_records(monkeypatch) -> None:
+def test_the_memory_of_steps_loses_no_records(monkeypatch) -> None:
     cases = list(asked(case="AB?B", views=2).instances())
     usual, fewer = reach(cases)
-    monkeypatch.setattr(ordered_search, "ignored_events_have_no_effect", lambda config: False)
+    monkeypatch.setattr(ordered_search, "RememberedRules", SharedRules)
     plain, more = reach(cases)
     assert usual == plain
     assert fewer < more

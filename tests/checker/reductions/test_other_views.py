@@ -13,8 +13,7 @@ from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages, l
 from poqi_checker.poqi_protocol.adversary.player import Player
 from poqi_checker.poqi_protocol.adversary.simulation import random_run
 from poqi_checker.poqi_protocol.adversary.uniform import play_uniformly
-from poqi_checker.poqi_protocol.all_nodes import engine, system
-from poqi_checker.poqi_protocol.all_nodes.premises import ignored_events_have_no_effect
+from poqi_checker.poqi_protocol.all_nodes import system
 from poqi_checker.poqi_protocol.analyses.worst_case import PublishedProtocol
 from poqi_checker.poqi_protocol.assumptions.other_views import heeds_other_views
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
@@ -100,7 +99,6 @@ def test_liars_notice_an_edit_that_reacts_to_other_views(condition: str, monkeyp
 @pytest.mark.slow
 def test_the_tests_of_premises_reach_the_vote(monkeypatch) -> None:
     config = Config(4, 1, VOTE, 1)
-    assert ignored_events_have_no_effect(config)
     assert compares_labels(config)
     edit(monkeypatch, published, "on_other_view", "(None, message.label)", "(None, 0)")
     notice_edits()
@@ -165,7 +163,6 @@ def search_plainly(question: Question, most: int) -> dict[str, int | None] | Non
         if question.network == "rounds":
             plain = plain_rounds.PlainRounds(*question.instances(), most)
             return plain.shortest if plain.complete else None
-        patch.setattr(engine, "ignored_events_have_no_effect", lambda config: False)
         found = answer(replace(question, engine="full"), Limits(states=most))
         return None if found.exhausted else {result.name: result.steps for result in found.results}
 

@@ -6,6 +6,7 @@ from poqi_checker.budget import Budget
 from poqi_checker.poqi_protocol import ordered_search
 from poqi_checker.poqi_protocol.adversary import byzantine
 from poqi_checker.poqi_protocol.all_nodes import engine, premises
+from poqi_checker.poqi_protocol.all_nodes.shared_rules import SharedRules
 from poqi_checker.poqi_protocol.all_nodes.system import PoqiSystem, PossibleEvent
 from poqi_checker.poqi_protocol.ordered_search import OrderedSearch
 from poqi_checker.poqi_protocol.planner.methods import METHODS
@@ -156,5 +157,5 @@ def test_the_ordered_search_keeps_a_message_that_is_ignored_only_for_now(monkeyp
     cases = [*asked(case="BAA?", views=2, adversary_labels=1).instances()]
     only_fails(monkeypatch, None)
     usual = reach(cases)[0]
-    only_fails(monkeypatch, "ignored_events_have_no_effect")
+    monkeypatch.setattr(ordered_search, "RememberedRules", SharedRules)
     assert usual == reach(cases)[0]

@@ -26,7 +26,7 @@ from poqi_core.messages.message_types import (
     view_of,
 )
 from poqi_core.node.counted_messages import Tally
-from poqi_core.node.early_messages import can_affect, matters_in_any_view, views_that_matter
+from poqi_core.node.early_messages import can_affect, matters_in_any_view
 from poqi_core.node.state import BallotLog, BroadcastLog, Candidate, ViewLog
 from poqi_core.node.step_outputs import AppliedRule, Decided, IgnoredEvent, Output, Send, Undecided
 from poqi_core.protocols.running_timers import collection_timer, round_end, time_out
@@ -211,7 +211,8 @@ def test_law_a_message_outside_the_views_heard_has_no_effect(config: Config, see
     random = Random(seed)
     nodes_of_run = perform(config, random, 60)
     for state in list(nodes_of_run.states.values()):
-        heard = views_that_matter(config, state)
+        last = state.view + config.nodes * config.keep_early
+        heard = () if finished(config, state) else range(state.view, last + 1)
         for event in random_messages(config, state, RandomEvents(random, config)):
             message = event.message
             if isinstance(message, LABEL_MESSAGES) and view_of(message) not in heard:

@@ -49,11 +49,7 @@ from poqi_checker.poqi_protocol.abstraction.opaque_numbers import (
     refuse,
 )
 from poqi_checker.poqi_protocol.abstraction.search import AbstractRounds, AbstractSearch
-from poqi_checker.poqi_protocol.abstraction.steps import (
-    AbstractSteps,
-    Pool,
-    running_rules,
-)
+from poqi_checker.poqi_protocol.abstraction.steps import AbstractSteps, Pool, running_rules
 from poqi_checker.poqi_protocol.assumptions.added_messages import contents, message_of
 from poqi_checker.poqi_protocol.assumptions.authors import impostures
 from poqi_checker.poqi_protocol.assumptions.open_fields import list_variants

@@ -166,7 +166,7 @@ class AbstractSearch(PlainSearchInRounds):
 
     def list_taken_lines(self) -> tuple[int, ...]:
         """Return the edited lines that the steps so far have run, as indices into all of them."""
-        return self._rules.steps.watch.list_taken_lines()
+        return self._rules.steps.watch.lines.list_taken()
 
     def list_first_states(self) -> list[GlobalState]:
         """Return the first global state of each case."""

@@ -35,10 +35,7 @@ from operator import itemgetter
 from typing import NoReturn, TypeVar, cast
 
 from poqi_checker.poqi_protocol.results.verdicts import Status
-from poqi_checker.poqi_protocol.stand_ins.scan import (
-    RuleWatch,
-    UnsupportedError,
-)
+from poqi_checker.poqi_protocol.stand_ins.scan import RuleWatch, UnsupportedError
 from poqi_checker.poqi_protocol.stand_ins.state import (
     PLACES,
     Flat,

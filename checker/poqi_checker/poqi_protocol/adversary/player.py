@@ -61,13 +61,19 @@ def checked_step(config: Config, state: NodeState, event: Event) -> Result:
 
 
 @contextmanager
-def watching_steps(watcher: Watcher) -> Iterator[None]:
+def watching_steps(watcher: Watcher | None) -> Iterator[None]:
     """Tell ``watcher`` each possible event that the block's runs try, even if a node ignores it."""
     token = _watcher.set(watcher)
     try:
         yield
     finally:
         _watcher.reset(token)
+
+
+def tell_step(config: Config, state: NodeState, event: Event) -> None:
+    """Tell the watcher of :func:`watching_steps`, if any, that a run can take this step."""
+    if (watcher := _watcher.get()) is not None:
+        watcher(config, state, event)
 
 
 class RandomRun(NamedTuple):

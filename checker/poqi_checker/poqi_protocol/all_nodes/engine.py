@@ -42,12 +42,6 @@ from poqi_core.runs.run import Delivery, Run
 PoqiTables: TypeAlias = Tables[Hashable, PossibleEvent, HonestMessage, Facts]
 
 
-def _remembers_steps(question: Question) -> bool:
-    """Return whether the steps come from a memory, which needs no premise on ignored events."""
-    # A step of a repaired protocol reads nearly all of its state.
-    return not question.config.uses_evidence and question.engine != "fast"
-
-
 def system_of(question: Question, instance: Instance, properties: Sequence[Property]) -> PoqiSystem:
     """Return the honest nodes of ``instance`` as a system to explore.
 
@@ -59,8 +53,9 @@ def system_of(question: Question, instance: Instance, properties: Sequence[Prope
     # No test of a premise counts for edits of the published protocol.  For the others, the tests
     # have few of the values of a field that liars vary, and only the shipped timers.
     is_untested = bool(instance.read_fields) or safeguards.has_other_timers
-    is_untested |= safeguards.are_rules_edited and not instance.config.uses_evidence
+    is_untested |= question.edits_published_rules
     is_plain = is_untested or (question.unreduced and safeguards.are_rules_edited)
+    may_skip = instance.config.uses_evidence and not is_plain
     return PoqiSystem(
         instance,
         name_signers=question.unreduced
@@ -68,9 +63,7 @@ def system_of(question: Question, instance: Instance, properties: Sequence[Prope
         or reads_signers
         or not counts_signers(instance.config),
         shows_sends=any(entry.of_signed is not None for entry in properties),
-        tries_everything=is_plain
-        or _remembers_steps(question)
-        or not ignored_events_have_no_effect(instance.config),
+        tries_everything=not (may_skip and ignored_events_have_no_effect(instance.config)),
         lets_votes_wait=question.network == "asynchronous"
         and not (question.unreduced or reads_signers or is_untested)
         and counts_signers(instance.config)
@@ -96,8 +89,8 @@ def explore(
     tables: PoqiTables | LockStepTables
     names_signers = system.names_signers
     if question.network == "asynchronous":
-        # The searches only compare states, so either kind will do.
-        nodes = RememberedSystem(system) if _remembers_steps(question) else system
+        # A step of a repaired protocol reads nearly all of its state, so a memory would not help.
+        nodes = system if question.config.uses_evidence else RememberedSystem(system)
         tables = Tables(cast("System[Hashable, PossibleEvent, HonestMessage, Facts]", nodes))
     else:
         build = LockStepTables if shared is None else shared.build_tables

@@ -51,7 +51,8 @@ class NodeEvents:
         """Only a ``premise`` lets an event go untried; properties see no ``hidden`` outputs."""
         self.instance, self.rules = instance, rules
         self._list_lies, self._premise, self._hidden = lies, premise or rules, hidden
-        self._is_stale = cache(self._find_stale)
+        self.is_stale = cache(self._find_stale)
+        """Whether a node in a state ignores a message, now and in all later states."""
         self._skips_idle = instance.config.has_broadcast and premise is not None
         """With broadcast, an event that has no effect now has none later in the round either."""
         self._signed: Numbering[Statement] = Numbering()
@@ -77,13 +78,17 @@ class NodeEvents:
                 if rules.pending(here, losses) != [number]:
                     continue
                 yield from rules.timers_before_round_end(here)
+            if not isinstance(event, Received | Sample):
+                rules.note_due(here.state, number)
             if isinstance(event, Sample) and rules.can_crash(here.state):
                 for label in range(self.instance.labels):
                     yield events.number(Sample(event.index, label))
             else:
                 yield number
         if losses > 0:
-            yield from rules.premature_timers(here)
+            for number in rules.premature_timers(here):
+                rules.note_due(here.state, number)
+                yield number
         yield from self.lies(here.state, signed)
 
     def _can_happen(self, here: NodeInRound, event: int) -> bool:
@@ -105,7 +110,7 @@ class NodeEvents:
 
     def without_stale(self, here: NodeInRound) -> NodeInRound:
         """Return the node without its messages if it has left the bounds, or that are stale."""
-        stale = [event for event in here.due if self._is_stale(here.state, event)]
+        stale = [event for event in here.due if self.is_stale(here.state, event)]
         return here._replace(due=here.due.difference(stale)) if stale else here
 
     def can_crash(self, here: NodeInRound) -> bool:

@@ -1,8 +1,7 @@
 """Test on random events what the searches of all nodes together assume of the protocol's code.
 
-- The searches of a repaired protocol, and the ordered search, skip an event that a node has
-  ignored, forever or until its next view, sample or ballot.  The test delivers such events anyway,
-  and the node must still do nothing.
+- The searches of a repaired protocol skip an event that a node has ignored, forever or until its
+  next sample or ballot.  The test delivers such events anyway, and the node must still do nothing.
 - Searches defer the votes (prepares and commits) of faulty nodes until they can complete a quorum.
   The test checks that a vote has no effect before that.
 - Searches keep only the number of the signers of a certificate.
@@ -24,10 +23,7 @@ from poqi_checker.poqi_protocol.all_nodes.system import (
 )
 from poqi_checker.poqi_protocol.assumptions.authors import ignores_impostors
 from poqi_checker.poqi_protocol.assumptions.node_steps import list_node_steps, list_tested_configs
-from poqi_checker.poqi_protocol.assumptions.sampling import (
-    Walk,
-    passes_on_random_walks,
-)
+from poqi_checker.poqi_protocol.assumptions.sampling import Walk, passes_on_random_walks
 from poqi_checker.poqi_protocol.results.cache import cached_on_disk
 from poqi_checker.safeguards import Safeguards
 from poqi_checker.system import Ignored, Outcome
@@ -88,19 +84,18 @@ def _ignores_repeated_events(walk: Walk, random: Random) -> bool:
         return isinstance(system.step(node, walk.state, possible), Outcome)
 
     for event in walk.events():
-        stage, slots = system.stage(node, walk.state), system.slots(node, walk.state)
+        stage, slots = system.stage(node, walk.state), system.slots(node, walk.state) or ()
         again = [possible for when, possible in ignored if when in (None, stage)]
         if again and counts(random.choice(again)):
             return False
-        # Searches skip messages for other views, ballots and samples, so these must have no effect.
+        # Searches skip messages for other ballots and samples, so these must have no effect.
         elsewhere = PossibleEvent(walk.elsewhere(), None)
-        if slots is None or system.slot(elsewhere) not in slots:
-            if counts(elsewhere):
-                return False
+        if system.slot(elsewhere) not in slots and counts(elsewhere):
+            return False
         possible = PossibleEvent(event, None)
         answer = system.step(node, walk.state, possible)
         if isinstance(answer, Outcome):
-            if slots is not None and system.slot(possible) not in slots:
+            if system.slot(possible) not in slots:
                 return False
             walk.state = answer.state
             stage = system.stage(node, walk.state)

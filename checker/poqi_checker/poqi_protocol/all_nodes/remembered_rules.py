@@ -11,6 +11,7 @@ from itertools import groupby
 from typing import NamedTuple, cast
 
 from poqi_checker.budget import count_work
+from poqi_checker.poqi_protocol.adversary.player import tell_step
 from poqi_checker.poqi_protocol.all_nodes.shared_rules import SharedRules, TriedLies
 from poqi_checker.poqi_protocol.stand_ins.state import apply_writes, flatten
 from poqi_checker.poqi_protocol.stand_ins.step_memory import (
@@ -22,7 +23,7 @@ from poqi_checker.poqi_protocol.stand_ins.step_memory import (
     mask_of,
 )
 from poqi_core.interning import Numbering
-from poqi_core.messages.events import Received
+from poqi_core.messages.events import Event, Received, Sample
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import Output, Send
 from poqi_core.runs.lock_step_rounds import Effect, NodeInRound, waits
@@ -51,12 +52,27 @@ class _LieGroup:
         self.known: dict[Code, _Counting] = {}
 
 
+class _ToldSteps(StepMemory):
+    """A memory that tells each new step of a run; in rounds, a timer's may never be taken."""
+
+    def __init__(self, run: Run) -> None:
+        super().__init__(run.config)
+        self._run = run
+
+    def _learn(self, state: NodeState, event: Event) -> Transition:
+        is_possible = isinstance(event, Received | Sample) or self._run.network == "asynchronous"
+        if is_possible and self._run.is_within_limits(state):
+            tell_step(self._config, state, event)
+        return super()._learn(state, event)
+
+
 class RememberedRules(SharedRules):
     """The rules of a round, whose nodes take these ``steps``."""
 
     def __init__(self, run: Run, steps: StepMemory | None = None) -> None:
         super().__init__(run)
-        self.steps = steps or StepMemory(run.config)
+        self.steps = steps or _ToldSteps(run)
+        self._due: set[Transition] = set()
         self._codes: dict[int, Code] = {}
         self._numbers: dict[Code, int] = {}
         """The code of a state -> its number; the hash of the state itself is slow."""
@@ -111,6 +127,12 @@ class RememberedRules(SharedRules):
         if self._stale and not self.steps.goes_forward:
             raise WentBackError
         return transition
+
+    def note_due(self, state: int, event: int) -> None:
+        """Tell the step of a timer that can expire, once for all states in which it is the same."""
+        if (transition := self._find_transition(state, event)) not in self._due:
+            self._due.add(transition)
+            tell_step(self._run.config, self.states.values[state], transition.event)
 
     def _follow(self, state: int, branch: Branch) -> int:
         if not branch.writes:

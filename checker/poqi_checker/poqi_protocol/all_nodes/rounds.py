@@ -17,9 +17,7 @@ from poqi_checker.budget import check_budget, count_work
 from poqi_checker.engine.search import StateSpace, Successors
 from poqi_checker.engine.transition_table import acyclic
 from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
-from poqi_checker.poqi_protocol.all_nodes.node_events import (
-    NodeEvents,
-)
+from poqi_checker.poqi_protocol.all_nodes.node_events import NodeEvents
 from poqi_checker.poqi_protocol.all_nodes.records import Facts
 from poqi_checker.poqi_protocol.all_nodes.remembered_rules import RememberedRules
 from poqi_checker.poqi_protocol.all_nodes.shared_rules import WORK_OF_AN_EVENT, SharedRules

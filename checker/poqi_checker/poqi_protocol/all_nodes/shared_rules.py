@@ -26,20 +26,37 @@ class SharedRules(RoundRules):
         super().__init__(run)
         self._within_limits: dict[int, bool] = {}
         self._without_timer: set[int] = set()
+        self._counting: dict[int, set[int]] = {}
 
     def try_lies(self, state: int, lies: Sequence[int]) -> TriedLies:
         """Return the ``lies`` that count in ``state``."""
-        before, loud, noted = self.states.values[state], [], {}
+        return self.try_each(state, lies)[0]
+
+    def try_each(self, state: int, lies: Sequence[int]) -> tuple[TriedLies, list[Output]]:
+        """Return :meth:`try_lies` by a step for each lie, and the first output of each step."""
+        before, loud, noted, firsts = self.states.values[state], [], {}, []
+        # A node ignores most lies, which would fill the cache of ``effect``.  So a lie goes through
+        # that cache at once only if it has counted in the state before this one.
+        likely = self._counting.get(self.came_from.get(state, state), ())
         for lie in lies:
-            # A node ignores most lies, which would fill the cache of ``effect``.
-            if has_effect(before, *self.step(before, self.events.values[lie])):
+            if lie in likely:
                 effect = self.effect(state, lie)
-                if results_in(effect.outputs):
+                after, outputs = self.states.values[effect.state], effect.outputs
+            else:
+                after, outputs = self.step(before, self.events.values[lie])
+            if has_effect(before, after, outputs):
+                reached = self.effect(state, lie).state
+                if results_in(outputs):
                     loud.append(lie)
                 else:
-                    noted[lie] = effect.state
+                    noted[lie] = reached
+            firsts.append(outputs[0])
         count_work(WORK_OF_AN_EVENT * len(lies))
-        return loud, noted
+        self._counting[state] = {*loud, *noted}
+        return (loud, noted), firsts
+
+    def note_due(self, state: int, event: int) -> None:
+        """Learn that a timer can expire in ``state``; a search asks for its effect much earlier."""
 
     def list_results(
         self, event: int, states: Iterable[int]

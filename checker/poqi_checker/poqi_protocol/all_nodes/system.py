@@ -37,6 +37,7 @@ from poqi_core.messages.message_types import (
     Commit,
     Endorsement,
     EvidenceCommit,
+    EvidenceMessage,
     EvidencePrepare,
     LabelMessage,
     Message,
@@ -44,12 +45,11 @@ from poqi_core.messages.message_types import (
     Proposal,
     Relay,
     SignedPrediction,
-    view_of,
 )
 from poqi_core.messages.prediction import label_of
 from poqi_core.messages.quoted_signatures import statements
 from poqi_core.node.counted_messages import senders
-from poqi_core.node.early_messages import can_affect, matters_in_any_view, views_that_matter
+from poqi_core.node.early_messages import can_affect
 from poqi_core.node.state import NodeState, initial
 from poqi_core.node.step_outputs import IgnoredEvent, Output, Send
 from poqi_core.runs.possible_events import asynchronous_timers
@@ -86,16 +86,13 @@ def can_wait(config: Config, faulty: int, state: NodeState, event: Received) -> 
     return (counted | faulty).bit_count() < config.quorum
 
 
-def _slot_of(message: Message) -> Hashable:
+def _slot_of(message: EvidenceMessage | Relay) -> Hashable:
     """Return the slot of ``message``: the part of a run in which it can have an effect.
 
-    - In the published protocol, the slot is the view.
     - For a proposal, it is ``(sample, ballot)``.
     - For a vote on evidence, it is ``(sample, ballot, evidence)``.
     - For a message that is not tied to one ballot, it is ``(sample, None)``.
     """
-    if isinstance(message, LabelMessage):
-        return view_of(message)
     match message:
         case Relay(_, prediction):
             return prediction.sample, None
@@ -265,28 +262,24 @@ class PoqiSystem(System[NodeState, PossibleEvent, HonestMessage, Facts]):
         return event.sure
 
     def slot(self, event: PossibleEvent) -> Hashable:
-        """Return the view of ``event``, or its sample and ballot; None if it is tied to neither."""
+        """Return the sample and ballot of ``event``; None if it is tied to neither."""
         match event.event:
-            case Received(_, message):
-                return None if matters_in_any_view(self._config, message) else _slot_of(message)
+            case Received(_, message) if not isinstance(message, LabelMessage):
+                return _slot_of(message)
             case RoundEnded(sample):
                 return sample, None
             case BallotTimeOut(sample, ballot) | BallotCollectionClosed(sample, ballot):
                 return sample, ballot
-            case TimeOut(view) | CollectionClosed(view):
-                return view
             case _:
                 return None
 
     def slots(self, process: int, state: NodeState) -> Collection[Hashable] | None:
-        """Return the views and ballots whose events can have an effect; None if all can."""
+        """Return the ballots whose events can have an effect; None if all can."""
         if self.tries_everything:
             return None
-        if self._config.uses_evidence:
-            sample, log = state.sample, state.ballots
-            own = () if log.candidate is None else ((sample, log.ballot, log.candidate.evidence),)
-            return None, (sample, None), (sample, log.ballot), *own
-        return None, *views_that_matter(self._config, state)
+        sample, log = state.sample, state.ballots
+        own = () if log.candidate is None else ((sample, log.ballot, log.candidate.evidence),)
+        return None, (sample, None), (sample, log.ballot), *own
 
     def step(
         self, process: int, state: NodeState, event: PossibleEvent

@@ -123,7 +123,7 @@ class Given(Enum):
     )
     IGNORED = (
         "ignored messages stay ignored",
-        "ordered, and `--engine fast`; those of the repaired protocols, but no plain one of edits",
+        "those of the repaired protocols, but no plain one of edits",
         "Tested on random events of one node.",
         "Every event is tried in every state.",
     )

@@ -15,6 +15,7 @@ from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, bounde
 from poqi_checker.field_watch import FieldReadError
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.ordered_runs import up_to_ordered_violation
+from poqi_checker.poqi_protocol.all_nodes.remembered_rules import WentBackError
 from poqi_checker.poqi_protocol.planner.all_cases import occurs_in_a_random_run
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.read_fields import ReadFields
@@ -172,8 +173,8 @@ class _Sweep:
                 with self._reads.watching(cases[0]):
                     found = self._explore(cases, asked)
                 break
-            except FieldReadError as read:
-                self._reads.take(read)
+            except (FieldReadError, WentBackError) as seen:
+                self._reads.take(seen)
         size = SearchSize(self._budget.used - used, self._transitions - transitions)
         results = []
         for case, findings in zip(cases, found, strict=True):

@@ -18,9 +18,7 @@ from poqi_checker.poqi_protocol.conformance.check import (
     step_against_agreement,
 )
 from poqi_checker.poqi_protocol.conformance.explanation import step_in_words
-from poqi_checker.poqi_protocol.planner.directed import (
-    RandomRuns,
-)
+from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.planner.edited_outcome import by_all_outcomes, holds_for_any_winner
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer

@@ -97,7 +97,7 @@ def _unknown(hint: type, path: str, lists: dict[int, tuple[str, type]]) -> Value
 
 
 @cache
-def _terms(function: Function) -> dict[str, Bool]:
+def duties_by_words(function: Function) -> dict[str, Bool]:
     """Return the duties that ``function`` yields, by their words."""
     formulas = Formulas(1)
     lists = dict[int, tuple[str, type]]()
@@ -118,13 +118,6 @@ def _terms(function: Function) -> dict[str, Bool]:
     return named
 
 
-def all_duties() -> list[str]:
-    """Return the words of every duty."""
-    functions = duties.of_state, duties.of_move, duties.towards, duties.of_message
-    more = duties.of_proof, duties.of_buffer, duties.of_turns
-    return [words for function in (*functions, *more) for words in _terms(function)]
-
-
 class DutyFormulas:
     """Makes the formulas of duties for one lemma.
 
@@ -142,7 +135,7 @@ class DutyFormulas:
 
     def shown(self, function: Function, **summaries: Summary) -> z3.BoolRef:
         """Return what the code is shown to do: the duties that ``function`` yields."""
-        kept = [duty for words, duty in _terms(function).items() if words != self._dropped]
+        kept = [duty for words, duty in duties_by_words(function).items() if words != self._dropped]
         done: dict[Expr, z3.ExprRef] = {}
         return z3.And([self._translated(duty, summaries, done) for duty in kept])
 
@@ -150,7 +143,7 @@ class DutyFormulas:
         """Return the same as :meth:`shown`, but never without a duty."""
         done: dict[Expr, z3.ExprRef] = {}
         return z3.And(
-            [self._translated(duty, summaries, done) for duty in _terms(function).values()]
+            [self._translated(duty, summaries, done) for duty in duties_by_words(function).values()]
         )
 
     def _translated(

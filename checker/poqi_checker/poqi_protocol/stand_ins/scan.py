@@ -122,8 +122,7 @@ class RuleWatch:
         notes_lines: bool = True,
     ) -> None:
         self._stand_ins, self._imitated, self._errors = stand_ins, imitated, errors
-        self._lines = watch_edited_lines("label") if notes_lines else LineWatch(lambda _: False)
-        self._edited_lines = self._lines.list_unreached()
+        self.lines = watch_edited_lines("label") if notes_lines else LineWatch(lambda _: False)
         self._shipped = _list_shipped()
         self._scanned: dict[int, tuple[CodeType, dict[str, int]]] = {}
         """The identity of some code -> that code, and each argument whose type it asks, by line."""
@@ -136,15 +135,10 @@ class RuleWatch:
     def watching(self) -> Iterator[None]:
         """Watch the block; it raises :class:`UnsupportedError` if a rule could tell a stand-in."""
         self._caught.clear()
-        with self._lines.tracing(self._on_call, self._followers, self._is_exempt):
+        with self.lines.tracing(self._on_call, self._followers, self._is_exempt):
             yield
         if self._caught:
             raise self._caught[0]
-
-    def list_taken_lines(self) -> tuple[int, ...]:
-        """Return the edited lines that have run, as indices into all of them."""
-        left = set(self._lines.list_unreached())
-        return tuple(index for index, line in enumerate(self._edited_lines) if line not in left)
 
     def find_running_edit(self) -> tuple[str, int] | None:
         """Return the file and the line of the innermost edited function that is running, if any."""
