@@ -11,8 +11,11 @@ from poqi_checker.budget import Budget, Limits
 from poqi_checker.poqi_protocol.all_nodes import engine as all_nodes
 from poqi_checker.poqi_protocol.all_nodes.remembered_rules import RememberedRules, WentBackError
 from poqi_checker.poqi_protocol.all_nodes.shared_rules import SharedRules
+from poqi_checker.poqi_protocol.ordered_search import OrderedSearch
 from poqi_checker.poqi_protocol.plain_search_in_rounds.engine import PlainSearchEngine
+from poqi_checker.poqi_protocol.planner.common_order import by_ordered_search
 from poqi_checker.poqi_protocol.results.cache import notice_edits
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_checker.verdict import Verdict
 from poqi_core.history import EVERY_FACET
 from poqi_core.messages.events import Received
@@ -21,7 +24,7 @@ from poqi_core.protocols import published
 from poqi_core.readings import PAPER
 from tests.checker.helpers.edit_trials import SMALL, LateError, cpu_limit, summarise
 from tests.checker.helpers.edited_functions import edit
-from tests.checker.helpers.partial_answers import asked
+from tests.checker.helpers.partial_answers import asked, begun
 from tests.checker.helpers.written_edits import KINDS, applied
 from tests.checker.reductions.test_plain_search_in_rounds import case_of
 from tests.checker.reductions.test_written_edits import EDITS, draw_names
@@ -84,9 +87,8 @@ def test_the_reduced_search(name: str | None, monkeypatch) -> None:
     assert len(remembered) > (name is None)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("network", ["rounds", "asynchronous"])
-def test_a_message_is_not_forgotten_if_a_node_can_return_to_its_view(network, monkeypatch) -> None:
+@pytest.fixture
+def _nodes_go_back(monkeypatch) -> None:
     """A validator that rejects the first primary can go back, and then obeys its proposal."""
     back = "    if node.state.view == 1 and not node.state.decided and not node.is_primary:\n"
     back += "        node.applies(Clause.OBJECT)\n"
@@ -97,6 +99,24 @@ def test_a_message_is_not_forgotten_if_a_node_can_return_to_its_view(network, mo
     old = "    own = node.prediction\n"
     edit(monkeypatch, published, "on_preprepare", old, back + obeys + old)
     notice_edits()
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("_nodes_go_back")
+def test_the_ordered_search_begins_again_if_a_node_goes_back() -> None:
+    question = asked(nodes=3, case="AB?", views=2, adversary_labels=2, network="ordered")
+    (case,) = question.instances()
+    with pytest.raises(WentBackError):
+        OrderedSearch([case], question.properties).explore(Budget())
+    partial = begun(question)
+    by_ordered_search(partial, partial.question)
+    assert partial.found.results[0].method is CheckMethod.ORDERED
+
+
+@pytest.mark.slow
+@pytest.mark.usefixtures("_nodes_go_back")
+@pytest.mark.parametrize("network", ["rounds", "asynchronous"])
+def test_a_message_is_not_forgotten_if_a_node_can_return_to_its_view(network) -> None:
     case = case_of("AB?", faults=1, views=2, adversary_labels=2)
     assert reach(case, RememberedRules) == reach(case, SharedRules)
     question = asked("decided-validity", nodes=3, case="ABB", faults=0, views=2, network=network)

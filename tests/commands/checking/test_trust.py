@@ -55,7 +55,7 @@ def only_tested(scope: Scope) -> list[str]:
         *as_slow((held(CheckMethod.PROOF, HARDENED), ["the code"])),  # The table needs the proof.
         (held(CheckMethod.SINGLE_VIEWS), [*VIEWS, *LIES]),
         (held(CheckMethod.STATE_SETS, network="rounds"), [LABELS, QUOTES]),
-        (held(CheckMethod.FAST, case="AAB?", fault=SILENCE), [IGNORED]),
+        (held(CheckMethod.FAST, case="AAB?"), [QUOTES]),
         (held(CheckMethod.REDUCED, engine="reduced"), [LABELS, VOTES, SENDERS, QUOTES]),
         (held(CheckMethod.REDUCED, engine="reduced", network="rounds"), [LABELS, QUOTES]),
     ],
@@ -67,13 +67,18 @@ def test_the_one_sentence_leads_to_the_premises_of_each_method(scope, premises) 
     assert [premise for premise in premises if premise not in verbose] == []
 
 
+@pytest.mark.parametrize("method", [CheckMethod.FAST, CheckMethod.FULL])
+def test_a_plain_search_of_one_case_without_liars_has_no_premise(method) -> None:
+    assert scope_text.describe_premises([held(method, case="AAB?", fault=SILENCE)]) == []
+
+
 def test_the_ordered_search_says_which_lies_it_leaves_out() -> None:
     scope = held(CheckMethod.ORDERED, network="ordered")
     assert scope_text.describe_premises([scope]) == [
         f"Not searched, only sampled: {UNSEARCHED}.",
         trust.summarize_trust(),
     ]
-    assert only_tested(scope) == [IGNORED, LABELS, VOTES, SENDERS, QUOTES]
+    assert only_tested(scope) == [LABELS, VOTES, SENDERS, QUOTES]
     assert dict(scope_text.list_limits(scope))["only sampled"] == UNSEARCHED
     assert UNSEARCHED in " ".join(scope_text.tabulate_scope(scope).split())
     violated = replace(scope.answer.results[0], verdict=Verdict.VIOLATED)

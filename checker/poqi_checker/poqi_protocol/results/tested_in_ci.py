@@ -13,7 +13,7 @@ from poqi_core.config import Config
 from poqi_core.readings import PAPER
 
 _PUBLISHED = Config(4, 1, PAPER, 1), Config(4, 1, PAPER, 2), Config(7, 2, PAPER, 1)
-"""The default check's two questions, and the certificate for the seven stored models."""
+"""The default size with one or two samples, and the certificate for the seven stored models."""
 
 _EACH_NODE_ALONE = (
     Instance(Config(4, 1, PAPER, 2), ((0, 0, 0, 0),) * 2, views=4, adversary_labels=3),
