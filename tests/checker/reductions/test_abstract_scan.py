@@ -165,7 +165,7 @@ def test_the_lines_of_the_abstract_search_count_as_reached(monkeypatch) -> None:
     edit(monkeypatch, published, "on_preprepare", GUARD, added)
     options = {"network": "rounds", "engine": "full", "fault": NONE, "abstract": FIELDS}
     unreached = answer(asked("agreement", PAPER, 2, 0, "AA", **options)).unreached
-    assert ([one.line for one in unreached.lines], unreached.searched) == ([11], None)
+    assert ([one.line for one in unreached.lines], unreached.is_searched) == ([11], True)
 
 
 def test_properties_and_methods_of_a_state_read_its_fields(monkeypatch) -> None:
