@@ -42,6 +42,7 @@ def helpers(monkeypatch) -> None:
     names = {"__name__": "helpers", "EMPTY_LOG": EMPTY_LOG}
     run_source(HELPERS, names)
     exec("def without_source(log): return log is EMPTY_LOG", names)
+    exec("def reads_a_field(log): return log.heard", names)
     names |= {"operator": operator, "ViewLog": ViewLog, "same": partial(operator.is_, EMPTY_LOG)}
     names["SWALLOW"] = suppress(BaseException)
     for name in names.keys() - vars(published).keys():
@@ -76,6 +77,7 @@ def search_with(monkeypatch, statement: str):
         "logs = [None]\n    logs[0] = node.log; logs[0] is EMPTY_LOG",
         "log = None\n    match node.log:\n        case log if log is EMPTY_LOG: pass",
         "log = node.log\n    [log].pop() is EMPTY_LOG",
+        "logs = iter([0, node.log])\n    next(logs) is EMPTY_LOG",
         "with SWALLOW: len(node.log)",
         "type(node.log) is ViewLog",
         "type(node.state) in (Commit, NodeState)",
@@ -136,6 +138,8 @@ def test_a_use_of_the_whole_is_noticed_in_its_line(monkeypatch, statement: str) 
         "type(own) is int",
         "[type(kept.message) is type(message) for kept in node.state.early]",
         "name_type(message)",
+        "reads_a_field(node.log)",
+        "bool(message.label is message.view)",
         "try: {}[0]\n    except KeyError: pass",
     ],
 )

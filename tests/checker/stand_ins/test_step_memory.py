@@ -15,6 +15,7 @@ from poqi_checker.poqi_protocol.stand_ins.step_memory import StepMemory
 from poqi_core.config import Config
 from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_types import Commit
+from poqi_core.node import message_validity
 from poqi_core.node.state import EMPTY_LOG, NodeState, ViewLog, initial
 from poqi_core.protocols import published
 from poqi_core.step import step
@@ -152,6 +153,16 @@ def test_a_message_is_stale_only_if_no_later_state_heeds_it(monkeypatch) -> None
             notice_edits()
             assert [view for view in (2, 7) if is_stale(view)] == stale
             assert not is_stale(2, sample=1)
+
+
+def test_the_bound_on_views_does_not_bind_a_node_that_has_finished(monkeypatch) -> None:
+    def is_stale() -> bool:
+        return StepMemory(CONFIG).is_ignored_from(1, 7, CONFIG.samples, commit(9), end=8)
+
+    assert is_stale()
+    edit(monkeypatch, message_validity, "reason_to_ignore", "not asks_for_proof", "state.view < 9")
+    notice_edits()
+    assert not is_stale()
 
 
 @pytest.mark.parametrize(
