@@ -4,6 +4,7 @@ The proofs of an outcome have the same obligations, so the executor reads this m
 """
 
 from collections.abc import Iterable, Iterator
+from contextlib import contextmanager
 from traceback import walk_tb
 
 from poqi_core.config import Config
@@ -97,3 +98,14 @@ def blame_outcome(error: BaseException) -> OutcomeTypeError | None:
     except Exception as cause:  # An outcome that raises has no result to blame.
         return cause if isinstance(cause, OutcomeTypeError) else None
     return None
+
+
+@contextmanager
+def blaming_outcome() -> Iterator[None]:
+    """Replace an error of the block by the wrong result of an outcome that is behind it, if any."""
+    try:
+        yield
+    except (AttributeError, TypeError) as error:
+        if (wrong := blame_outcome(error)) is None:
+            raise
+        raise wrong from error

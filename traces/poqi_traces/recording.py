@@ -14,6 +14,7 @@ from poqi_traces.itf.inferred_steps import inferred_steps
 from poqi_traces.itf.migrations import ADDED_TYPES, unknown_settings_error
 from poqi_traces.ongoing import replay_steps
 from poqi_traces.other_rules import replay_deadlock_under, replay_under, with_other_rules
+from poqi_traces.outcome_types import blaming_outcome
 from poqi_traces.poqi_run import PoqiRun, RecordedStep
 from poqi_traces.trace import Breach, Origin, Trace, TraceError
 
@@ -65,6 +66,7 @@ def record(
     return Trace(run, breach, origin, tuple(snapshots), {}, own, order, *edits)
 
 
+@blaming_outcome()
 def replay(
     trace: Trace,
     *,

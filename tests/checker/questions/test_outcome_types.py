@@ -7,6 +7,7 @@ from random import Random
 import pytest
 
 import poqi
+import poqi_traces
 from poqi.main import main
 from poqi_checker import answer
 from poqi_checker.poqi_protocol.conformance.check import partial_outcome, wrong_outcome
@@ -152,6 +153,20 @@ def test_no_other_command_goes_on_with_a_wrong_result(result, monkeypatch, capsy
     for command in OTHER_COMMANDS:
         assert main(command.split()) == 2, command
         assert WRONG[result] in " ".join(capsys.readouterr().err.split()), command
+
+
+@pytest.mark.slow_after_first
+@pytest.mark.parametrize("result", WRONG)
+def test_a_function_names_the_wrong_result_as_its_command_does(result, monkeypatch):
+    return_instead(monkeypatch, result)
+    votes = [[0, 1], [0, 1], [1, 1], [1, 1]]
+    for call in (
+        partial(poqi.evaluate, votes, [0, 1], profile="hardened"),
+        partial(poqi.agree, votes),
+        partial(poqi_traces.replay, poqi_traces.read(CRASH), profile="hardened"),
+    ):
+        with pytest.raises(ValueError, match=WRONG[result]):
+            call()
 
 
 def test_a_vote_does_not_round_a_fraction_to_a_label(monkeypatch):
