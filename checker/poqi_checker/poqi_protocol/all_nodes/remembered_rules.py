@@ -53,7 +53,11 @@ class _LieGroup:
 
 
 class _ToldSteps(StepMemory):
-    """A memory that tells each new step of a run; in rounds, a timer's may never be taken."""
+    """A memory that passes each new step to :func:`.tell_step`, for the lines that it reaches.
+
+    A search in rounds asks what a timer would do long before it can expire, so such a step is
+    told by :meth:`RememberedRules.note_due`.
+    """
 
     def __init__(self, run: Run) -> None:
         super().__init__(run.config)

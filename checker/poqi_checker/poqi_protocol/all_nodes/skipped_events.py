@@ -26,10 +26,10 @@ class SkippedEvents:
         self._system, self._rules = system, rules
         self._slot = cache(self._find_slot)
         self._left: dict[int, list[int]] = {}
-        """Node state -> the lies that may still have an effect in its current view or ballot."""
+        """Node state -> the lies that may still have an effect in its current ballot."""
 
     def is_stale(self, state: int, message: int) -> bool:
-        """Return whether the view or the sample of ``message`` is over."""
+        """Return whether the sample of ``message`` is over."""
         received = cast("Received", self._rules.events.values[message])
         node = self._rules.states.values[state]
         return not can_affect(self._system.instance.config, node, received.message)
@@ -42,7 +42,7 @@ class SkippedEvents:
         return tried
 
     def _list_lies_to_try(self, state: int, lies: Sequence[int]) -> Sequence[int]:
-        """Return ``lies``, except those about other views, and those ignored for this view."""
+        """Return ``lies``, except those about other ballots, and those ignored for this one."""
         system, states = self._system, self._rules.states.values
         before, slots = self._rules.came_from.get(state), system.slots(0, states[state])
         # Slots can open within a stage, as those of the votes for a proposal that has arrived.
