@@ -11,7 +11,6 @@ from poqi_common.deprecation import renamed
 from poqi_ensembles.agreement.result import Agreement
 from poqi_ensembles.kinds.boxes.result import AgreedBoxes
 from poqi_ensembles.kinds.boxes.tables import not_for_boxes
-from poqi_ensembles.kinds.checks import warnings_about_vote
 from poqi_ensembles.kinds.classes.known import KnownAnswers, known_labels
 from poqi_ensembles.kinds.classes.numbering import GivenClasses
 from poqi_ensembles.kinds.masks.result import AgreedMasks
@@ -218,10 +217,6 @@ def agree(
     if reading.kind == "boxes" and request.kind != "boxes":
         raise not_for_boxes(paths[0])
     warnings = reading.answers.warnings
-    if reading.truth is not None and reading.has_classes:
-        warnings += warnings_about_vote(
-            reading.answers.votes, reading.truth.values, reading.classes
-        )
     if rules.exchanges_messages or are_positional(faulty, weights):
         warnings += (*warn_of_order(paths, reading.sources, takes_nodes=False),)
     for warning in warnings:

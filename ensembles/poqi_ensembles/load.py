@@ -26,6 +26,7 @@ from poqi_ensembles.guessing.tables import read_tables
 from poqi_ensembles.kinds.assembly import no_vote_for
 from poqi_ensembles.kinds.boxes.tables import has_boxes
 from poqi_ensembles.kinds.classes.numbering import GivenClasses, class_names
+from poqi_ensembles.kinds.label_fit import doubts_about_labels
 from poqi_ensembles.kinds.masks.pixels import hold_pictures
 from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_ensembles.kinds.pictures import GivenPictures
@@ -34,11 +35,12 @@ from poqi_ensembles.models.answers.tables import described, files_of, with_own_l
 from poqi_ensembles.models.inputs.input_set import InputSet
 from poqi_ensembles.models.result import AskedModels
 from poqi_ensembles.reading.containers import ALL_MODELS, by_model, table_of_all, tables_of_models
-from poqi_ensembles.reading.file_names import files_named, warnings_about_names
+from poqi_ensembles.reading.doubts import without_doubts
+from poqi_ensembles.reading.file_names import doubts_about_names, files_named
 from poqi_ensembles.reading.files import GivenFiles, files_in, options_for, root_of
 from poqi_ensembles.reading.label_match import LabelSource
 from poqi_ensembles.reading.request import ReadProgress, ReadRequest, unwatched
-from poqi_ensembles.reading.schema import SCHEMA_FILE, GivenSchema, Schema, schemas_of
+from poqi_ensembles.reading.schema import OF_LABELS, SCHEMA_FILE, GivenSchema, Schema, schemas_of
 from poqi_runner.arrays import TooLargeError
 from poqi_runner.errors import DataError, RequestError, setting
 
@@ -101,14 +103,13 @@ def read(
         progress: called with ``(files read, total files)``.
 
     Raises:
-        DataError: the answers cannot be read.  If only the user can know how, the message lists the
-            fields, and offers schemas.
+        DataError: the answers cannot be read, or the reading is in doubt.  If only the user can
+            know how, the message lists the fields, and offers schemas.
     """
     request = request or ReadRequest()
-    if request.match_by and request.schemas == (Schema(match=request.match_by),):
-        # The key says nothing about the answers, so their own schema still counts.
-        settings = request.settings._replace(match=request.match_by)
-        request = request._replace(schemas=(), settings=settings)
+    said = request.schemas[0].given.keys() if len(request.schemas) == 1 else frozenset[str]()
+    if said and said <= OF_LABELS:  # The answers' own schema still counts.
+        request = request._replace(schemas=(), settings=request.parts[0])
     paths = paths_in(source, request.kind)
     if paths and isinstance(source, Mapping):
         request = request._replace(file_names=dict(zip(paths, map(str, source), strict=True)))
@@ -130,6 +131,9 @@ def read(
         reading = by_schema()
         if not paths and not request.parts[0].role:
             reading = with_doubt_about_models(reading, request, lambda: source)
+    warnings = (*reading.answers.warnings, *doubts_about_labels(reading))
+    warnings = without_doubts(warnings, request.parts[0], reading.answers.guess)
+    reading = replace(reading, answers=reading.answers._replace(warnings=warnings))
     return _with_inputs(reading, source.inputs) if isinstance(source, AskedModels) else reading
 
 
@@ -205,7 +209,7 @@ def _read_objects(source: object, request: ReadRequest) -> LoadedAnswers:
         models, options, has_batches=request.kind not in ("masks", "numbers")
     )
     files = GivenFiles(models={name: [table] for name, table in tables.items()}, failed=failed)
-    files.warnings += warnings_about_names(source)
+    files.warnings += [] if request.kind else doubts_about_names(source)
     files.open_named_truth(request, {table.rows for table in files.tables})
     if not are_named:
         reading = read_tables(files, request)

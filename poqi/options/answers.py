@@ -14,7 +14,7 @@ from poqi_ensembles.formats.table import NO_HEADER
 from poqi_ensembles.kinds.texts.statements import TEXT_TYPES
 from poqi_ensembles.models.names import CACHE
 from poqi_ensembles.reading.models import EXCLUDED_BY_DEFAULT, names_in
-from poqi_ensembles.reading.schema import FORMS, SCHEMA_FILE, Schema, keys_in, schemas_of
+from poqi_ensembles.reading.schema import FORMS, OF_LABELS, SCHEMA_FILE, Schema, keys_in, schemas_of
 from poqi_runner.errors import DataError
 from poqi_runner.paper.published import DATA_SETS
 
@@ -247,9 +247,9 @@ def _read_schemas(words: list[str]) -> tuple[Schema, ...]:
     files = [word for word in words if "=" not in word or Path(word).is_file()]
     if not files:
         return schemas_of(keys_in(words), "--schema")
-    # Messages advise this key whatever else the command has.
+    # Messages advise these keys whatever else the command has.
     keys = keys_in([word for word in words if word not in files])
-    if files[1:] or keys.keys() - {"match"}:
+    if files[1:] or keys.keys() - OF_LABELS:
         raise CommandError(f"--schema takes one file, or keys such as answer=pred; not {files[0]}")
     (settings,) = schemas_of(keys, "--schema")
     return tuple(map(settings.over, schemas_of(files[0], "--schema")))

@@ -97,10 +97,11 @@ def test_known_answers_are_matched_to_the_names_of_samples_and_classes() -> None
 @has_a_gang
 def test_true_labels_only_measure_and_not_on_the_known_samples(tmp_path: Path, capsys) -> None:
     table = pd.DataFrame(panel() | {"truth": CLASSES[TRUTH]})
-    assert poqi.agree(table, truth="truth").known is None
-    result = poqi.agree(table, truth="truth", known=KNOWN)
+    assert poqi.agree(table, answer="{model}", truth="truth").known is None
+    result = poqi.agree(table, answer="{model}", truth="truth", known=KNOWN)
     assert (result.truth >= 0).tolist() == [False] * 20 + [True] * 380
     table.to_csv(tmp_path / "votes.csv", index=False)
+    (tmp_path / "schema.toml").write_text('answer = "{model}"\ntruth = "truth"')
     command = ["evaluate", "--outputs", f"{tmp_path}/votes.csv", "--known", f"{tmp_path}/gold.csv"]
     for header in False, True:
         pd.Series(KNOWN, name="answer").to_csv(tmp_path / "gold.csv", header=header)
@@ -141,7 +142,8 @@ def test_known_answers_that_do_not_fit_are_refused(options: dict, message: str) 
 @has_a_gang
 def test_named_samples_can_be_known_by_their_position(names, tmp_path: Path, capsys) -> None:
     table = pd.DataFrame({"id": names, **panel()})
-    known = poqi.agree(table, known=KNOWN).known
+    known = poqi.agree(table, sample="id", answer="{model}", known=KNOWN).known
+    (tmp_path / "schema.toml").write_text('sample = "id"\nanswer = "{model}"')
     assert (known.samples.tolist(), known.left_out) == ([*range(20)], GANG)
     table.to_csv(tmp_path / "votes.csv", index=False)
     pd.Series(KNOWN).to_csv(tmp_path / "gold.csv", header=False)

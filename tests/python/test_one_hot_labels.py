@@ -1,6 +1,5 @@
 """Column k of unnamed one-hot labels is column k of the scores, unless the class k fits better."""
 
-import re
 import warnings
 
 import numpy as np
@@ -65,13 +64,12 @@ AS_SCORES, AS_NUMBER = "column k of the scores", "the class that is called k"
 
 
 def reading_of(votes, truth, classes, **options):
-    """Return each model's accuracy, and the reading that each warning on one-hot rows names."""
+    """Return each model's accuracy."""
     scores = [3.0 * (own[:, None] == np.array(classes, int)) - 0.5 for own in votes]
     with warnings.catch_warnings(record=True, action="always") as caught:
         result = poqi.evaluate(scores, truth, profile="hardened", classes=classes, **options)
     assert not [one for one in caught if one.category is RuntimeWarning]
-    said = " ".join(str(one.message) for one in caught)
-    return result.accuracy["nodes"], re.findall("one-hot labels is read as (.*?);", said)
+    return result.accuracy["nodes"]
 
 
 @pytest.mark.slow
@@ -83,30 +81,30 @@ def test_beside_reordered_numbers_the_models_choose_the_reading(classes, way, tm
     np.savetxt(tmp_path / "true.csv", marks, "%d", ",")
     np.savez(tmp_path / "true.npz", ids=names[::-1], labels=marks[::-1])
     for truth in marks, *tmp_path.iterdir():
-        assert reading_of([votes] * 3, truth, classes, sample_names=names) == ([1] * 3, [way])
+        assert reading_of([votes] * 3, truth, classes, sample_names=names) == [1] * 3
 
 
 @pytest.mark.slow
-def test_the_median_model_chooses_and_then_the_mean_and_then_the_scores():
+def test_a_reading_that_does_not_lead_clearly_is_not_chosen():
     marks, classes = one_hot(3), [2, 0, 1]
     numbers, columns, stuck = marks @ [0, 1, 2], marks @ classes, np.zeros(36, int)
     weak = np.where(np.arange(36) < 3, columns, stuck)
-    assert reading_of([numbers, weak, weak], marks, classes)[1] == [AS_SCORES]
-    assert reading_of([numbers, stuck, stuck], marks, classes)[1] == [AS_NUMBER]
-    assert reading_of([numbers, columns, stuck], marks, classes)[1] == [AS_SCORES]
+    for votes in [numbers, weak, weak], [numbers, columns, stuck]:
+        with pytest.raises(ValueError, match="give the class of each sample"):
+            reading_of(votes, marks, classes)
 
 
 @pytest.mark.parametrize("classes", [[0, 1, 2, 3], [0, 1, 3, 2], [2, 1, 3, 4], [1, 0, 2, 5]])
 def test_a_single_reading_gets_no_warning(classes):
     marks = np.pad(one_hot(2), ((0, 0), (0, 2)))
-    assert reading_of([marks @ classes] * 3, marks, classes) == ([1] * 3, [])
+    assert reading_of([marks @ classes] * 3, marks, classes) == [1] * 3
 
 
-def test_beside_reordered_numbers_other_warnings_and_errors_stay():
+def test_beside_reordered_numbers_an_index_counts_and_errors_stay():
     scores, labels = [3 * one_hot(3) - 0.5] * 3, one_hot(3) @ [2, 0, 1]
     truth = pd.Series(labels, 7 * np.arange(36)).sort_values()
-    with pytest.warns(UserWarning, match="go by their index"):
-        poqi.evaluate(scores, truth, classes=[2, 0, 1], sample_names=7 * np.arange(36))
+    result = poqi.evaluate(scores, truth, classes=[2, 0, 1], sample_names=7 * np.arange(36))
+    assert result.accuracy["nodes"] == [1] * 3
     with pytest.raises(ValueError, match="36 samples, but 35 labels"):
         poqi.evaluate(scores, one_hot(3)[1:], classes=[2, 0, 1])
 
@@ -115,5 +113,7 @@ def test_a_reading_counts_if_only_it_shows_the_order_of_the_rows(tmp_path):
     marks = one_hot(3)
     np.savez(tmp_path / "true.npz", ids=[f"p{row}" for row in range(36)], labels=marks)
     votes, numbers = [marks.argmax(axis=1)] * 3, range(1, 37)
-    found = reading_of(votes, tmp_path / "true.npz", [2, 0, 1], sample_names=numbers)
-    assert found == ([1] * 3, [AS_NUMBER])
+    found = reading_of(
+        votes, tmp_path / "true.npz", [2, 0, 1], sample_names=numbers, schema={"trust_labels": True}
+    )
+    assert found == [1] * 3

@@ -1,7 +1,6 @@
 """True labels in a Series with an index of integers stay with their rows."""
 
 import warnings
-from collections import Counter
 
 import numpy as np
 import pandas as pd
@@ -12,7 +11,6 @@ from tests.soaking import seed_range
 
 MODELS = ["ann", "bob", "eve", "joe"]
 CLASSES = np.array(["cat", "dog", "fox"])
-BY_INDEX, BY_POSITION = "the true labels go by their index", "the true labels go by position"
 
 IDS = [
     lambda rows, random: np.arange(rows),
@@ -50,17 +48,18 @@ def build_table(ids, index=None):
 
 
 def evaluate(answers, truth, **options):
-    """Return the accuracy of the vote, and the warning about the order of the labels or ""."""
-    with warnings.catch_warnings(record=True) as caught:
-        warnings.simplefilter("always")
-        result = poqi.evaluate(answers, truth, profile="hardened", **options)
-    said = [str(one.message) for one in caught]
-    return result.accuracy["poqi"], "".join(one for one in said if "labels go by" in one)
+    """Return the accuracy of the vote, or None and the doubt about the order of the labels."""
+    try:
+        with warnings.catch_warnings(action="ignore"):
+            return poqi.evaluate(answers, truth, profile="hardened", **options).accuracy["poqi"], ""
+    except ValueError as error:
+        if "truth.to_dict() to match" not in str(error):
+            raise
+        return None, str(error)
 
 
 @pytest.mark.slow
 def test_labels_stay_with_their_rows_whatever_is_done_to_the_table():
-    met = Counter()
     for seed in seed_range(ci=12, soak=600):
         random = np.random.default_rng(seed)
         table = build_table(IDS[seed % len(IDS)](40, random))
@@ -69,11 +68,9 @@ def test_labels_stay_with_their_rows_whatever_is_done_to_the_table():
         for form, answers in ANSWERS.items():
             for way, truth in TRUTHS.items():
                 accuracy, said = evaluate(answers(table), truth(table))
-                assert accuracy == 1, (seed, form, way)
+                assert accuracy == 1 or said, (seed, form, way)
                 if way == "by id" or (form, way) == ("frame", "column"):
                     assert not said, (seed, form, way)
-                met[said.partition(";")[0]] += 1
-    assert met.keys() == {"", BY_INDEX, BY_POSITION}
 
 
 SWAPPED = build_table([1, 0, *range(2, 30)])
@@ -100,48 +97,21 @@ def test_so_does_one_whose_ids_have_lost_their_zeros():
 
 @pytest.mark.slow
 def test_an_equal_index_of_another_name_is_not_that_of_the_frame():
-    assert evaluate(VOTES.reset_index(), BY_ID.rename_axis("task"))[0] == 1
+    assert evaluate(VOTES.reset_index(), BY_ID.rename_axis("task"))[0] is None
     assert evaluate(VOTES.reset_index(), BY_ID.rename_axis(None)) == (28 / 30, "")
 
 
 @pytest.mark.slow_after_first
 @pytest.mark.parametrize("kind", [None, "texts"])
-@pytest.mark.parametrize(
-    ("truth", "way", "fit"),
-    [(BY_ID.rename_axis(None), BY_INDEX, "worse"), (SWAPPED["gold"], BY_POSITION, "no better")],
-)
-def test_the_models_decide_an_open_order_with_a_warning(truth, way, fit, kind):
-    truth = "The answer is " + truth + "." if kind else truth
-    accuracy, said = evaluate(VOTES, truth, kind=kind)
-    assert accuracy == 1
-    assert said.startswith(way)
-    assert f"of 2 samples, and fit the models {fit}; give truth.to_numpy()" in said
-    assert "truth.to_dict()" in said
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("leads", "way"),
-    [
-        ([0, 0, 0, 0], BY_POSITION),
-        ([2, 0, 0, 0], BY_INDEX),
-        ([2, 0, 0, -2], BY_POSITION),
-        ([1, 0, 0, -2], BY_POSITION),
-        ([2, 2, -1, -1, -1], BY_POSITION),
-    ],
-)
-def test_the_median_model_decides_and_then_the_mean_and_then_the_position(leads, way):
-    answers = {2: "cat dog", 1: "cat fox", 0: "fox fox", -1: "dog fox", -2: "dog cat"}
-    rest = SWAPPED["gold"][2:]
-    votes = {f"m{at}": [*answers[lead].split(), *rest] for at, lead in enumerate(leads)}
-    assert evaluate(pd.DataFrame(votes, VOTES.index), BY_ID.rename_axis(None))[1].startswith(way)
-
-
-@pytest.mark.slow
-def test_only_models_that_answer_the_samples_in_doubt_have_a_say():
-    votes = VOTES.copy()
-    votes.iloc[:2, :3] = None
-    assert evaluate(votes, BY_ID.rename_axis(None))[1].startswith(BY_INDEX)
+@pytest.mark.parametrize(("moved", "stops"), [(2, True), (4, True), (5, False), (30, False)])
+def test_the_models_decide_an_open_order_only_by_a_clear_lead(moved, stops, kind):
+    ids = [*range(1, moved), 0, *range(moved, 30)]
+    labels = [f"The answer is {one}." if kind else one for one in range(30)]
+    votes = pd.DataFrame(dict.fromkeys(MODELS, range(30)), pd.Index(ids, name="id"))
+    by_index, by_position = pd.Series(labels, ids).sort_index(), pd.Series(labels)
+    for truth, advice in (by_index, by_index.to_dict()), (by_position, by_position.to_numpy()):
+        assert evaluate(votes, truth, kind=kind)[0] == (None if stops else 1)
+        assert evaluate(votes, advice, kind=kind)[0] == 1
 
 
 @pytest.mark.slow
@@ -151,30 +121,30 @@ def test_two_swapped_rows_among_thousands_are_found(swapped, samples):
     ids[[swapped, swapped + 1]] = swapped + 1, swapped
     scores = [np.eye(3)[labels] * 0.7 + 0.1] * 4
     truth = pd.Series(labels + 1, ids).sort_index()
-    assert evaluate(scores, truth, sample_names=ids, samples=samples)[0] == 1
+    assert "of 2 samples" in evaluate(scores, truth, sample_names=ids, samples=samples)[1]
 
 
-@pytest.mark.parametrize(("moved", "warns"), [(4, False), (5, True)])
-def test_unnamed_samples_go_by_position_and_a_clearly_better_index_is_named(moved, warns):
+@pytest.mark.parametrize(("moved", "stops"), [(4, False), (5, True)])
+def test_unnamed_samples_go_by_position_and_a_clearly_better_index_is_named(moved, stops):
     truth = pd.Series(range(9)).iloc[[*range(1, moved), 0, *range(moved, 9)]]
     accuracy, said = evaluate([[*range(9)]] * 4, truth)
-    assert accuracy == (9 - moved) / 9
-    assert ("fit the models better" in said) == warns
+    assert (accuracy, bool(said)) == (None if stops else (9 - moved) / 9, stops)
 
 
 @pytest.mark.slow
 def test_an_index_that_lacks_a_sample_is_named_if_it_is_called_like_the_samples():
     truth = BY_ID.rename({29: 99})
-    accuracy, said = evaluate(VOTES, truth)
-    assert accuracy == 28 / 30
-    assert said.startswith(BY_POSITION)
+    assert "of 2 samples" in evaluate(VOTES, truth)[1]
     assert evaluate(VOTES, truth.rename_axis(None)) == (28 / 30, "")
 
 
 @pytest.mark.slow
 def test_an_id_that_occurs_twice_keeps_both_its_labels():
     table = build_table([5, 5, *range(6, 30)]).set_index("id")
-    assert evaluate(table[MODELS], table["gold"], index_col="id") == (1, "")
+    assert evaluate(table[MODELS], table["gold"], schema={"sample": "id", "answer": MODELS}) == (
+        1,
+        "",
+    )
 
 
 @pytest.mark.slow
@@ -195,8 +165,7 @@ def test_another_length_needs_names_and_only_a_named_index_gets_advice():
         evaluate(VOTES, BY_ID[5:])
 
 
-def test_samples_without_distinct_names_go_by_position_even_if_the_index_fits_better():
+def test_samples_without_distinct_names_are_doubted_if_the_index_fits_better():
     table = build_table([5, 5, *range(6, 30)]).set_index("id")
-    _, said = evaluate(table[MODELS], table["gold"][::-1].rename_axis(None), index_col="id")
-    assert said.startswith(BY_POSITION)
-    assert "fit the models better" in said
+    truth, schema = table["gold"][::-1].rename_axis(None), {"sample": "id", "answer": MODELS}
+    assert evaluate(table[MODELS], truth, schema=schema)[1]

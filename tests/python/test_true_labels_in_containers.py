@@ -119,17 +119,17 @@ def test_a_series_goes_by_name_only_if_both_sides_have_names(names, index, expec
 
 
 @pytest.mark.parametrize(("names", "index"), [("abcd", "bacx"), ("aabc", "baac"), ("abcd", "BACD")])
-def test_a_series_that_goes_by_position_against_its_index_gets_a_warning(names, index) -> None:
-    with pytest.warns(UserWarning, match=f"'a' gets the true label that has the index '{index[0]}"):
-        assert truth_of(pd.Series(range(4), [*index]), [*names]) == [0, 1, 2, 3]
+def test_a_series_that_would_go_by_position_against_its_index_stops(names, index) -> None:
+    with pytest.raises(ValueError, match=f"'a' gets the true label that has the index '{index[0]}"):
+        truth_of(pd.Series(range(4), [*index]), [*names])
 
 
 @pytest.mark.slow
 def test_so_does_a_shuffled_series_beside_a_column_that_numbers_the_samples() -> None:
     votes = pd.DataFrame({"task": range(4), **{name: [*"xyyx"] for name in MODELS}})
     truth = pd.Series([*"yxyx"], [*"1023"])
-    with pytest.warns(UserWarning, match=r"go by position.*give truth\.to_dict\(\)"):
-        assert poqi.evaluate(votes, truth, index_col="task").accuracy["poqi"] == 0.5
+    with pytest.raises(ValueError, match=r"go by position.*give truth\.to_dict\(\)"):
+        poqi.evaluate(votes, truth, index_col="task")
     assert poqi.evaluate(votes, truth.to_dict(), index_col="task").accuracy["poqi"] == 1
 
 

@@ -19,7 +19,10 @@ def votes_of(model):
 def warned(votes, crashed):
     with warnings.catch_warnings(record=True) as caught:
         warnings.simplefilter("always")
-        poqi.evaluate(votes, CLASSES[NUMBERS], 0, crashed_nodes=crashed, profile="synchronous")
+        try:
+            poqi.evaluate(votes, CLASSES[NUMBERS], 0, crashed_nodes=crashed, profile="synchronous")
+        except ValueError as doubt:
+            return str(doubt)
     return " ".join(str(one.message) for one in caught)
 
 

@@ -93,8 +93,12 @@ def test_one_file_does_not_renumber_the_samples(header, odd, tmp_path, capsys) -
         own = np.where(np.arange(50) % 10 == "abcde".index(name), "cat", true)
         rows = [f"{number},{label}\n" for number, label in zip(numbers, own, strict=False)]
         (tmp_path / f"{name}.csv").write_text("".join([f"{header},pred\n", *rows]))
-    assert main(["evaluate", "--outputs", str(tmp_path), "--save-labels", "-"]) == 0
+    status = main(["evaluate", "--outputs", str(tmp_path), "--save-labels", "-"])
     printed = capsys.readouterr()
+    if odd[0] == 0:
+        assert (status, printed.out) == (2, "")
+        assert "a.csv numbers its rows in another way" in printed.err
+        return
     assert [line.split(",")[:2] for line in printed.out.splitlines()[1:]] == [
         [str(number), label] for number, label in enumerate(true[:40], 1)
     ]

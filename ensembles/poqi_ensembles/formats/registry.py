@@ -22,7 +22,6 @@ from poqi_runner.errors import (
     folder_error,
     naming_errors,
     naming_lack_of_memory,
-    setting,
 )
 from poqi_runner.numpy_files import read_arrays
 
@@ -128,20 +127,15 @@ def with_fitting_rows(table: Table, options: TableOptions, sample_counts: set[in
     return table
 
 
-def settle_first_rows(
-    models: Mapping[str, list[Table]], options: TableOptions, warnings: list[str]
-) -> set[int]:
+def settle_first_rows(models: Mapping[str, list[Table]], options: TableOptions) -> list[Table]:
     """Decide for each table with an ambiguous first row whether that row is a header.
 
     For example, the row ``0, 1, 2`` above integers can be three class names, or the first sample.
     The row is interpreted so that the table has as many rows as an unambiguous table.  Tables that
     were misread are replaced in ``models``.
 
-    If all tables are ambiguous, they stay unchanged.  A warning is then added to ``warnings`` for
-    each table whose first sample is ``0, 1, 2, ...``, since that row could be a header.
-
     Returns:
-        The distinct row counts of the tables.
+        If all tables are ambiguous, those whose first sample is ``0, 1, 2, ...``, like a header.
     """
     tables = [table for own_tables in models.values() for table in own_tables]
     counts = Counter(table.rows for table in tables)
@@ -154,14 +148,8 @@ def settle_first_rows(
         for index, table in enumerate(own_tables):
             if table.doubtful and sure:
                 own_tables[index] = with_fitting_rows(table, options, sure)
-            elif (
-                table.doubtful and not table.has_names and _first_row(table) == _names_from_0(table)
-            ):
-                warnings.append(
-                    f"{table.path}: its first row, {','.join(_first_row(table))}, is read as a "
-                    f"sample; if it contains the class names, add {setting('header', 0)}"
-                )
-    return {table.rows for own_tables in models.values() for table in own_tables}
+    doubtful = [] if sure else [one for one in tables if one.doubtful and not one.has_names]
+    return [table for table in doubtful if _first_row(table) == _names_from_0(table)]
 
 
 def _first_row(table: Table) -> list[str]:

@@ -5,10 +5,10 @@ from collections.abc import Callable, Iterator, Mapping
 
 from poqi_common.words import counted
 from poqi_ensembles.formats.table import Table
-from poqi_ensembles.guessing.layout import Objection
 from poqi_ensembles.kinds.assembly import Found
 from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_ensembles.reading.answers import most
+from poqi_ensembles.reading.doubts import Doubt, Rival, Topic
 from poqi_ensembles.reading.names import (
     KINDS_OF_NUMBERS,
     SCORES,
@@ -27,7 +27,7 @@ _MODELS_PER_SAMPLE = 20
 def with_doubt_about_models(
     reading: LoadedAnswers, request: ReadRequest, get_document: Callable[[], object] | None
 ) -> LoadedAnswers:
-    """Add a warning if a guess gives far more models than samples, and no column names them.
+    """Add a doubt if a guess gives far more models than samples, and no column names them.
 
     ``get_document`` gives the user's object, or the content of a lone JSON file.
     """
@@ -38,9 +38,10 @@ def with_doubt_about_models(
     entries = document.values() if isinstance(document, Mapping) else ()
     # Many models with one plain answer each are the usual vote on a single question.
     are_lists = bool(entries) and not reading.is_guess and samples > 1
-    if most(isinstance(entry, Mapping) for entry in entries):
-        role = "answer" if reading.answers.scores is None else "scores"
-        role = {"numbers": "number", "tags": "tags"}.get(reading.kind, role)
+    role = "answer" if reading.answers.scores is None else "scores"
+    role = {"numbers": "number", "tags": "tags"}.get(reading.kind, role)
+    are_dicts = most(isinstance(entry, Mapping) for entry in entries)
+    if are_dicts:
         schema = Schema().with_values(role, ("{sample}/{model}",))
         advice = f"if its outer keys are the samples, use {as_argument(schema)}"
     elif not are_lists and (not reading.is_guess or any(one.model for one in reading.schemas)):
@@ -49,10 +50,13 @@ def with_doubt_about_models(
         advice = "if its keys are the samples, give a dict with the answers of each model instead"
     else:
         advice = _advise_on_turning(reading)
-    return reading.with_warning(
+    as_read = Schema().with_values(role, ("{model}/{sample}" if are_dicts else "{model}",))
+    own = "the schema below" if reading.is_guess else as_argument(as_read)
+    doubt = (
         f"the data is read as {models:,} models, such as {reading.names[0]}, and "
-        f"{counted(samples, 'sample')}; {advice}"
+        f"{counted(samples, 'sample')}; if that is right, use {own}; {advice}"
     )
+    return reading.with_warning(Doubt(doubt, topic=Topic.ANSWERS))
 
 
 def _advise_on_turning(reading: LoadedAnswers) -> str:
@@ -74,7 +78,7 @@ def _advise_on_turning(reading: LoadedAnswers) -> str:
     return f"if each {places[0]} is a sample and each row a model, use {as_argument(turned)}"
 
 
-def fields_as_samples(found: Found, reading: LoadedAnswers, table: Table) -> Objection | None:
+def fields_as_samples(found: Found, reading: LoadedAnswers, table: Table) -> Doubt | None:
     """Doubt classes of logits that outnumber the samples, or are called like ``img_7``."""
     fields = [name for name, key in found.used.items() if key == "scores"]
     if reading.truth or reading.sources[0].kind != "logits" or len(fields) != reading.classes:
@@ -85,10 +89,10 @@ def fields_as_samples(found: Found, reading: LoadedAnswers, table: Table) -> Obj
     are_like_classes = len(fields) <= table.rows or all(map(_names_class, stems))
     if are_like_classes and not all(stem and names_samples(stem) for stem in stems):
         return None
-    return Objection(
+    return Doubt(
         f"the {len(fields):,} fields of {table.path}, such as {fields[0]}, are read as the classes "
-        f"of {counted(table.rows, 'sample')}; if each is a sample, use "
-        f"{as_argument(Schema(scores=('{sample}',)))}"
+        f"of {counted(table.rows, 'sample')}",
+        [Rival("if each is a sample", (Schema(scores=("{sample}",)),))],
     )
 
 
@@ -102,7 +106,7 @@ def _names_class(name: str) -> bool:
     )
 
 
-def longer_field(found: Found, reading: LoadedAnswers, table: Table) -> Objection | None:
+def longer_field(found: Found, reading: LoadedAnswers, table: Table) -> Doubt | None:
     """Doubt a square matrix beside a longer field, which can be nested too deep for a column."""
     matrices = [
         column.name
@@ -118,10 +122,10 @@ def longer_field(found: Found, reading: LoadedAnswers, table: Table) -> Objectio
     longest = max(lengths, key=lengths.__getitem__, default="")
     if lengths.get(longest, 0) <= table.rows:
         return None
-    return Objection(
+    return Doubt(
         f"the square matrix {matrices[0]} in {table.path} is read as "
-        f"{counted(table.rows, 'sample')}, but {longest} has {lengths[longest]:,} entries; if "
-        "these are the answers, give a schema"
+        f"{counted(table.rows, 'sample')}, but {longest} has {lengths[longest]:,} entries, which "
+        "may be the answers"
     )
 
 

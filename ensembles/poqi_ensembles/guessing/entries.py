@@ -20,6 +20,7 @@ from poqi_ensembles.guessing.voters import raw_columns
 from poqi_ensembles.guessing.votes import cells_of
 from poqi_ensembles.kinds.assembly import votes_as_a_model
 from poqi_ensembles.reading.containers import ALL_MODELS, value_column
+from poqi_ensembles.reading.doubts import Topic
 from poqi_ensembles.reading.names import (
     COSTS,
     are_called_voters,
@@ -132,11 +133,11 @@ def _is_hardly_outvoted(name: str, models: Mapping[str, Table]) -> bool:
 
 
 def voters_called_true(models: Mapping[str, Table], request: ReadRequest) -> list[str]:
-    """Return a warning for each entry that votes although it may have the true labels."""
+    """Return a doubt about each entry that votes although it may have the true labels."""
     return [
-        votes_as_a_model(name, setting("truth", name))
+        votes_as_a_model(name, setting("truth", name), Topic.ANSWERS)
         for name in (_called_true(models, request) if _columns_of(models) else ())
-        if not has_word_for_truth(name)  # Such a voter gets this warning in any layout.
+        if not has_word_for_truth(name)  # Such a voter is doubted in any layout.
     ]
 
 

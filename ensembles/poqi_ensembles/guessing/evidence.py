@@ -1,10 +1,10 @@
 """The one check that every guess passes, and the one rule for when PoQI asks.
 
-PoQI asks if an objection comes with a second reading, or if the guess leaves nothing to vote on.
-Any other objection is a suspicion: PoQI votes, and warns.
+PoQI asks if the guess is in doubt.  A doubt with a second reading comes before one without.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from functools import reduce
 from pathlib import Path
 from typing import cast
@@ -18,11 +18,12 @@ from poqi_ensembles.formats.coded import Coded, objects_of, texts_of
 from poqi_ensembles.formats.header import is_unnamed
 from poqi_ensembles.formats.table import Rows, Table, thinned
 from poqi_ensembles.guessing.axes import fields_as_samples, longer_field
-from poqi_ensembles.guessing.layout import LayoutError, Objection, Rival
+from poqi_ensembles.guessing.layout import LayoutError
+from poqi_ensembles.guessing.left_out import truth_left_out, voters_alike
 from poqi_ensembles.guessing.named_truth import is_rival_task
 from poqi_ensembles.guessing.predictions import prediction_passed_over
 from poqi_ensembles.guessing.rivals import crowd_in, has_key_pair, other_fields
-from poqi_ensembles.guessing.samples import ROWS, other_keys
+from poqi_ensembles.guessing.samples import other_keys
 from poqi_ensembles.guessing.shared_names import different_names
 from poqi_ensembles.guessing.statistics import (
     compete,
@@ -40,7 +41,6 @@ from poqi_ensembles.guessing.voters import (
     ranked_models,
     raw_voters,
     several_voters_in_a_file,
-    single_raw_voters,
     two_series,
     voters_left_out,
     without,
@@ -49,31 +49,33 @@ from poqi_ensembles.guessing.votes_in_ids import votes_beside_guess
 from poqi_ensembles.kinds.assembly import Found, assembled
 from poqi_ensembles.kinds.checks import (
     SOME_SAMPLES,
+    doubt_about_numbers,
     kappa,
     share_of_others,
     some_votes,
-    warnings_about_numbers,
 )
-from poqi_ensembles.kinds.classes.scores import ONE_NUMBER, looked_at, sum_to
+from poqi_ensembles.kinds.classes.scores import ONE_NUMBER, kind_of, looked_at, sum_to
 from poqi_ensembles.kinds.outputs import LoadedAnswers
-from poqi_ensembles.kinds.repeated_names import are_names_of_samples
 from poqi_ensembles.reading.answers import ModelAnswers, most
+from poqi_ensembles.reading.doubts import Doubt, Rival, Topic, doubts_among
 from poqi_ensembles.reading.names import (
     ANSWERS,
     COSTS,
+    MEASURES,
     SCORES,
     ColumnRole,
     called_true,
+    describes_answers,
     is_prediction,
     is_step,
     judges_answers,
     names_classes_or_steps,
-    names_samples,
     role_by_name,
     says,
 )
 from poqi_ensembles.reading.request import ReadRequest
 from poqi_ensembles.reading.schema import Schema
+from poqi_ensembles.reading.spelling import without_common_words
 from poqi_runner.errors import DataError, setting
 
 _LONG_TEXT = 12
@@ -98,20 +100,20 @@ def checked(found: Found, request: ReadRequest) -> LoadedAnswers:
     """
     table = next(table for table in found.files.tables if table.columns)
 
-    def weighed(objections: Iterable[Objection | None]) -> Iterator[str]:
-        for objection in filter(None, objections):
-            if objection.rivals and all(is_rival_task(r, found, request) for r in objection.rivals):
-                continue
-            if objection.rivals or objection.is_fatal:
-                guess = [Rival("as guessed", found.schemas)] if objection.rivals else []
-                raise LayoutError(objection.reason, table, [*objection.rivals[:5], *guess])
-            yield objection.reason
+    def weighed(remarks: Iterable[str | None]) -> Iterator[str]:
+        for remark in filter(None, remarks):
+            if not isinstance(remark, Doubt) or not (remark.rivals or remark.is_fatal):
+                yield remark
+            elif remark.is_fatal or not all(
+                is_rival_task(r, found, request) for r in remark.rivals
+            ):
+                raise question_about(remark, found)
 
     is_open = not request.usecols
     warnings = [*weighed(_about_fields(found, table, request) if is_open else ())]
     reading = assembled(found, request)
     if is_open:
-        warnings += weighed([single_raw_voters(found, reading.find_models(request.crashed))])
+        warnings += weighed([raw_voters(found, reading.find_models(request.crashed))])
         warnings += weighed(_about_answers(found, reading, table, request))
     if not request.parts[0].sample:
         warnings += weighed(other_keys(found, reading.samples))
@@ -119,7 +121,14 @@ def checked(found: Found, request: ReadRequest) -> LoadedAnswers:
     return reduce(LoadedAnswers.with_warning, warnings, reading)
 
 
-def _about_fields(found: Found, table: Table, request: ReadRequest) -> Iterator[Objection | None]:
+def question_about(doubt: Doubt, found: Found) -> LayoutError:
+    """Return the error that offers the rivals of a guess, and then the guess itself."""
+    table = next(table for table in found.files.tables if table.columns)
+    guess = [] if doubt.is_fatal else [Rival("as guessed", found.schemas)]
+    return LayoutError(doubt, table, [*doubt.rivals[:5], *guess])
+
+
+def _about_fields(found: Found, table: Table, request: ReadRequest) -> Iterator[str | None]:
     """Yield what speaks against the choice of the fields that vote."""
     models = [model for model in found.models if not model.fault]
     _check_texts(models, table, request.kind)
@@ -143,18 +152,17 @@ def _about_fields(found: Found, table: Table, request: ReadRequest) -> Iterator[
     may_be_status = is_steady and not (is_rare and is_label)
     rivals = [*other_fields(found, 2 * share_of_others(labels))] if may_be_status else []
     if rivals := [one for one in rivals if not is_rare or _has_choices(one.schemas[0])]:
-        yield Objection(f"the votes in {shown} hardly vary, but another field does", rivals)
+        yield Doubt(f"the votes in {shown} hardly vary, but another field does", rivals)
     if not request.models_in:
         yield voters_left_out(found, table, request.parts[0].truth, is_steady=is_steady)
         yield several_voters_in_a_file(found)
-    yield raw_voters(found)
     if len(found.files.tables) == 1 and not any(part.model for part in found.schemas):
         yield two_series(models)
         yield from doubtful_voters(found, table)
-    if steady and (share or _unused(found, table)):
-        yield Objection(f"most voters never vary: {first_of(steady, 5)}; they may not be models")
+    if steady and not request.models_in and (share or _unused(found, table)):
+        yield Doubt(f"most voters never vary: {first_of(steady, 5)}; they may not be models")
     elif is_noise and share <= _RARE and _unused(found, table):
-        yield Objection(f"the votes in {shown} hardly vary; they may not be the answers")
+        yield Doubt(f"the votes in {shown} hardly vary; they may not be the answers")
 
 
 def _has_choices(schema: Schema) -> bool:
@@ -162,40 +170,26 @@ def _has_choices(schema: Schema) -> bool:
     return bool(schema.tags) or schema.values[0].endswith("/0")
 
 
-def _repeated_ids(found: Found, reading: LoadedAnswers, table: Table) -> Objection | None:
-    """Doubt that each row of a wide table is a sample, if the likeliest names of samples repeat."""
-    names = [name for name in table.scalars if found.used.get(name) in ("", "sample")]
-    names = [name for name in names if names_samples(name) and not is_unnamed(name)]
-    ids = {
-        len(cells.values): name
-        for name in names
-        if are_names_of_samples(name, texts_of(cells := table.scalars[name].texts, ROWS), reading)
-    }
-    if len(found.models) < 2 or not _FEWEST_SAMPLES / 2 <= max(ids, default=0) < 0.9 * table.rows:
-        return None
-    return Objection(
-        f"each of the {table.rows:,} rows counts as a sample, but {ids[max(ids)]} has only "
-        f"{max(ids):,} values; if each row has the answers of one voter, give a schema"
-    )
-
-
 def _about_answers(
     found: Found, reading: LoadedAnswers, table: Table, request: ReadRequest
-) -> Iterator[Objection | None]:
+) -> Iterator[str | None]:
     """Yield what speaks against the answers that the fields have given."""
     models = [model for model in found.models if not model.fault]
     if not (request.kind or request.classes or reading.truth):
         if doubt := _not_scores(found, models, table):
             raise AmbiguousKindError(doubt, ("probabilities", "logits", "numbers"))
     if len(found.files.tables) == 1 and not any(part.model for part in found.schemas):
-        yield _repeated_ids(found, reading, table) if not request.parts[0].sample else None
+        yield from voters_alike(found, reading, table, request)
     yield fields_as_samples(found, reading, table) or longer_field(found, reading, table)
+    yield scores_without_sum(found, reading, request)
     yield ranked_models(found, reading)
     yield all_doubled(found, reading.copies)
     yield _computed_model(found, models)
     yield _no_vote(found, reading, table, request.kind)
+    if not doubts_among(reading.answers.warnings, *Topic):  # These would know the cause better.
+        yield from truth_left_out(found, reading, table, request)
     if len(found.models) == 1:
-        yield Objection(f"{table.path} has only one model, so nothing is voted on")
+        yield f"{table.path} has only one model, so nothing is voted on"
 
 
 def _steady_voters(models: Sequence[ModelAnswers]) -> list[str]:
@@ -206,11 +200,11 @@ def _steady_voters(models: Sequence[ModelAnswers]) -> list[str]:
     return steady if 2 * len(steady) > len(votes) > 1 else []
 
 
-def _crowd(found: Found, table: Table) -> Objection | None:
+def _crowd(found: Found, table: Table) -> Doubt | None:
     """Doubt models in columns, if other columns form a table of tasks by workers.
 
     Patients by visits form one too.  But there the models in a row agree about as well as the rows
-    of a task do, and so this is only a suspicion.
+    of a task do, and so the guess is offered first.
     """
     if any(part.model or part.role != "answer" for part in found.schemas):
         return None
@@ -220,7 +214,7 @@ def _crowd(found: Found, table: Table) -> Objection | None:
         # The numbers of tasks and workers can pass for votes.
         is_lone = len(found.files.models) == 1 < len(voters)
         if is_lone and has_key_pair(columns, voters) and not kappa_of(table, voters):
-            return Objection(f"{table.path} may have a row for each answer", is_fatal=True)
+            return Doubt(f"{table.path} may have a row for each answer", is_fatal=True)
         return None
     doubt = f"{table.path} may have a row for each {crowd.worker} and {joined(crowd.task)}"
     # A column that never differs within a task has its true label, and is not a voter.
@@ -229,13 +223,13 @@ def _crowd(found: Found, table: Table) -> Objection | None:
         agreed = max(agreed, kappa(*pooled_votes(found.models)))
     best = max((crowd.agreement[name] for name in crowd.answers if name in voters), default=0)
     if 2 * agreed < best or not (agreed or best):
-        return Objection(doubt, [*crowd.rivals(found.files)])
+        return Doubt(doubt, [*crowd.rivals(found.files)])
     # The rows of batches form a table too, also with their classes if these are sorted.
     keys = [crowd.worker, *crowd.task]
     is_of_loop = any(is_step(key) or names_classes_or_steps(key) for key in keys)
     if not best or is_of_loop or called_true(keys):
         return None
-    return Objection(f"{doubt}; if these are workers, add {setting('model', crowd.worker)}")
+    return Doubt(doubt, [Rival("as guessed", found.schemas), *crowd.rivals(found.files)])
 
 
 def _unused(found: Found, table: Table) -> list[str]:
@@ -268,7 +262,7 @@ def _check_texts(models: Sequence[ModelAnswers], table: Table, kind: str | None)
         )
 
 
-def _one_model(found: Found, table: Table, request: ReadRequest) -> Objection | None:
+def _one_model(found: Found, table: Table, request: ReadRequest) -> Doubt | None:
     """Doubt a single model, unless the data has no place for others."""
     if len(found.models) > 1:
         return None
@@ -287,8 +281,8 @@ def _one_model(found: Found, table: Table, request: ReadRequest) -> Objection | 
         rows = looked_at(model.array.reshape(model.rows, -1))
         if are_integers(rows) and not constant_sum(rows):
             rival = Rival("if they are votes", keys=Schema(kind="votes"))
-            return Objection(f"{doubt}, but its whole numbers can be votes", [rival])
-    return Objection(doubt, is_fatal=True) if has_place else None
+            return Doubt(f"{doubt}, but its whole numbers can be votes", [rival])
+    return Doubt(doubt, is_fatal=True) if has_place else None
 
 
 def _is_array(found: Found, table: Table) -> bool:
@@ -302,7 +296,10 @@ def _not_scores(found: Found, models: Sequence[ModelAnswers], table: Table) -> s
     paths = [path for schema in found.schemas for path in schema.scores]
     fields = [name for name, key in found.used.items() if key == "scores"]
     is_array = _is_array(found, table) and not says(COSTS, fields)
-    if not scored or is_array or says(SCORES, fields):
+    is_measure = most(
+        one.array.shape[1] == 1 and np.ptp(looked_at(one.array)) > 1 for one in scored
+    )
+    if not scored or (is_array and not is_measure) or says(SCORES, fields):
         return ""
     true = [column for name, column in table.scalars.items() if called_true([name])]
     true += found.files.truth.scalars.values() if found.files.truth else ()
@@ -319,6 +316,32 @@ def _not_scores(found: Found, models: Sequence[ModelAnswers], table: Table) -> s
     )
 
 
+def scores_without_sum(found: Found, reading: LoadedAnswers, request: ReadRequest) -> Doubt | None:
+    """Doubt that columns such as ``prob`` and ``confidence`` are classes, if they do not add up."""
+    some = [model for model in found.models if not model.fault][:_MOST_MODELS]
+    if (
+        request.kind
+        or request.classes
+        or not all(one.role == "scores" and one.array.ndim == 2 for one in some)
+    ):
+        return None
+    if not most(one.complete and one.classes and _lacks_sum(one) for one in some):
+        return None
+    names = [*map(str, next(one.classes for one in some if one.classes))]
+    if reading.truth and not any(map(describes_answers, without_common_words(names))):
+        return None  # The true labels test this reading.
+    likeliest = sorted(names, key=lambda name: not says(SCORES, [name]) or says(MEASURES, [name]))
+    rivals = [Rival(f"if only {name} has scores", usecols=(name,)) for name in likeliest]
+    doubt = f"{first_of(names, 5)} are read as classes, but their scores do not add up to 1"
+    return Doubt(doubt, rivals if len(rivals) <= 3 else ())
+
+
+def _lacks_sum(model: ModelAnswers) -> bool:
+    with suppress(DataError):  # Such a model has no vote.
+        return bool(kind_of(model.array, None).doubt)
+    return False
+
+
 def _look_like_scores(model: ModelAnswers, fields: Sequence[str], *, is_long: bool) -> bool:
     rows = looked_at(model.array)
     if constant_sum(rows) or not model.complete or (rows.max() <= 0 and sum_to(1, np.exp(rows))):
@@ -333,11 +356,11 @@ def _look_like_scores(model: ModelAnswers, fields: Sequence[str], *, is_long: bo
     return compete(rows, 0.7) if len(rows) >= _FEWEST_SAMPLES else bool(are_shares)
 
 
-def _computed_model(found: Found, models: Sequence[ModelAnswers]) -> Objection | None:
+def _computed_model(found: Found, models: Sequence[ModelAnswers]) -> Doubt | None:
     """Doubt a model whose numbers are a mean of those of others, with any weights.
 
     A model can well lie between two close ones, as in a search for a penalty.  Only a mean of three
-    or more that do not follow from each other makes a second reading.
+    or more that do not follow from each other is likelier than that.
     """
     if not 2 < len(models) <= _MOST_MODELS or len({model.array.shape for model in models}) > 1:
         return None
@@ -358,9 +381,9 @@ def _computed_model(found: Found, models: Sequence[ModelAnswers]) -> Objection |
         name = model.alias or found.files.place_of(model.path or Path(model.name))
         parts = others[:, weights > 0.02]
         least = np.linalg.svd(parts, compute_uv=False).min(initial=np.inf) / len(parts) ** 0.5
-        if parts.shape[1] < 3 or least < max(rounding, 0.02 * own.std()):
-            return Objection(doubt)
-        return Objection(doubt, [without(found, name)])
+        is_between = parts.shape[1] < 3 or least < max(rounding, 0.02 * own.std())
+        guess = [Rival("as guessed", found.schemas)] if is_between else []
+        return Doubt(doubt, [*guess, without(found, name)] if model.alias or model.path else ())
     return None
 
 
@@ -372,9 +395,7 @@ def _some_numbers(model: ModelAnswers) -> Rows:
     return np.asarray(cells, np.float64)
 
 
-def _no_vote(
-    found: Found, reading: LoadedAnswers, table: Table, kind: str | None
-) -> Objection | None:
+def _no_vote(found: Found, reading: LoadedAnswers, table: Table, kind: str | None) -> Doubt | None:
     """Doubt models that share no samples, never agree, or never differ.
 
     Raises:
@@ -390,30 +411,30 @@ def _no_vote(
     values, unused = found.schemas[0].values, _unused(found, table)
     subject = f"the models found in {table.path if len(found.files.tables) < 2 else 'these files'}"
     if len(sample) and 100 * shared <= len(np.unique(sample)) and (are_many or unused):
-        return Objection(f"{subject} hardly ever answer the same sample", is_fatal=True)
+        return Doubt(f"{subject} hardly ever answer the same sample", is_fatal=True)
     # Rows of scores are answers, even those of untrained networks.
     is_lone = are_many and are_votes and kind is None and len(found.files.tables) == 1
     if is_lone and 100 * agreeing <= shared:
         doubt = f"{subject} hardly ever give the same answer"
         if any(" " in str(name) for name in reading.answers.classes):
             raise AmbiguousKindError(f"{doubt}, word for word", ("texts", "votes"))
-        if warnings_about_numbers(reading.answers):
+        if doubt_about_numbers(reading.answers):
             raise AmbiguousKindError(doubt, ("numbers",))
-        return Objection(doubt, is_fatal=True)
+        return Doubt(doubt, is_fatal=True)
     is_described = says(ANSWERS, values) or says(SCORES, found.used)
     if are_many and len(np.unique(label)) == 1 and not (kind or is_described or are_votes):
         doubt = f"{subject} give one answer to all samples in {', '.join(values[:3])}"
         if reading.sources[0].kind == "logits" and not _is_array(found, table):
             raise AmbiguousKindError(doubt, ("logits", "numbers"))
         if unused:
-            return Objection(doubt)
+            return Doubt(doubt)
     is_own = len(found.files.models) > 1 or (bool(found.schemas[0].model) and not is_described)
     if are_votes and unused and is_own and len(pairs) == len(np.unique(sample)):
         doubt = f"all models have the same answers in {values[0]}"
         rivals = [*other_fields(found, takes_texts=True)]
         if not is_prediction(values[0]):
-            return Objection(f"{doubt}, which may be the true labels", rivals)
+            return Doubt(f"{doubt}, which may be the true labels", rivals)
         if not any(judges_answers(one.schemas[0].values[0]) for one in rivals):
             rivals = rivals and [Rival("as guessed", found.schemas), *rivals]
-        return Objection(f"{doubt}, but not in other fields", rivals) if rivals else None
+        return Doubt(f"{doubt}, but not in other fields", rivals) if rivals else None
     return None

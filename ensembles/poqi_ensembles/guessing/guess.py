@@ -12,7 +12,7 @@ from poqi_ensembles.kinds.numbers.kind import LoadedNumbers
 from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_ensembles.reading.files import list_files
 from poqi_ensembles.reading.schema import Schema, as_keys, how_to_give, written
-from poqi_ensembles.reading.spelling import without_common_parts
+from poqi_ensembles.reading.spelling import without_common_words
 from poqi_runner.votes import SparseVotes
 
 _SAMPLES = 3
@@ -94,8 +94,8 @@ def _format_samples(reading: LoadedAnswers, models: int) -> list[str]:
 
 
 def _short_names(names: Sequence[str]) -> Sequence[str]:
-    """Drop what all names share, if they are too long to be shown whole."""
-    short = without_common_parts(names)
+    """Drop the words that all names share, if they are too long to be shown whole."""
+    short = without_common_words(names)
     return short if max(map(len, names)) > _WIDTH and all(short) else names
 
 

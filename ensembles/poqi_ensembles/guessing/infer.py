@@ -14,7 +14,7 @@ from poqi_ensembles.formats.table import Column, Table, some_rows, thinned
 from poqi_ensembles.guessing.groups import ALL_USED
 from poqi_ensembles.guessing.layout import (
     LayoutError,
-    Rival,
+    LayoutRival,
     SharedColumns,
     TableLayout,
     paths_of,
@@ -42,6 +42,7 @@ from poqi_ensembles.guessing.wide import (
     layouts_with_row_for_each_sample,
 )
 from poqi_ensembles.reading.answers import usual
+from poqi_ensembles.reading.doubts import Rival
 from poqi_ensembles.reading.names import (
     are_called_voters,
     called_true,
@@ -125,7 +126,7 @@ def _columns_or_question(layouts: list[TableLayout], shared: SharedColumns) -> T
             warning=f"each column is a model, but the table could also have {also}; if so, give a "
             "schema"
         )
-    rivals = [Rival(f"if it has {one.caption}", choice=(table, one)) for one in layouts]
+    rivals = [LayoutRival(f"if it has {one.caption}", choice=(table, one)) for one in layouts]
     raise LayoutError(f"{table.path} can be read in several ways", table, rivals[:4])
 
 
@@ -152,7 +153,7 @@ def _typical(tables: Sequence[Table]) -> Sequence[Table]:
             if kind == "fraction"
         ]
         has_sum = bool(numbers) and constant_sum(np.stack(numbers, axis=1)) is not None
-        is_share = [bool(np.nanmin(one) >= 0 and np.nanmax(one) <= 1) for one in numbers]
+        is_share = [not ((one < 0) | (one > 1)).any() for one in numbers]
         forms.append((*kinds, has_sum, any(is_share) and tuple(is_share)))
     kept = [table for table, form in zip(tables, forms, strict=True) if form == usual(forms)]
     return kept if 2 * len(kept) > len(tables) else tables

@@ -9,10 +9,11 @@ import numpy as np
 from poqi_ensembles.formats.coded import Coded, are_distinct, texts_of
 from poqi_ensembles.formats.header import is_unnamed
 from poqi_ensembles.formats.table import Table
-from poqi_ensembles.guessing.layout import LayoutError, Rival, TableLayout, paths_of
+from poqi_ensembles.guessing.layout import LayoutError, TableLayout, paths_of
 from poqi_ensembles.guessing.statistics import agreement_of_models, kind_of_cells, scores_of
 from poqi_ensembles.kinds.checks import SIGNIFICANT
 from poqi_ensembles.reading.answers import ModelAnswers, most
+from poqi_ensembles.reading.doubts import Rival
 from poqi_ensembles.reading.fields import select
 from poqi_ensembles.reading.names import (
     ALL_LABELS,

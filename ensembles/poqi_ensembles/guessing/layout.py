@@ -16,6 +16,7 @@ from poqi_ensembles.formats.cells import as_text, is_missing
 from poqi_ensembles.formats.table import Column, Rows, Table, thinned
 from poqi_ensembles.guessing.groups import Grouping
 from poqi_ensembles.guessing.statistics import argmax_of, constant_sum
+from poqi_ensembles.reading.doubts import Rival
 from poqi_ensembles.reading.paths import captured, is_pattern, path_of
 from poqi_ensembles.reading.request import ReadRequest
 from poqi_ensembles.reading.schema import Paths, Schema
@@ -87,14 +88,10 @@ class TableLayout(NamedTuple):
         return self.description, self.schemas
 
 
-class Rival(NamedTuple):
-    """Another reading of the tables: its ``schemas``, or else what inference needs to find them."""
+@dataclass(frozen=True)
+class LayoutRival(Rival):
+    """A reading in which a table, and those with its columns, have the layout of ``choice``."""
 
-    caption: str
-    schemas: tuple[Schema, ...] = ()
-    keys: Schema = Schema()
-    models_in: str | None = None
-    usecols: tuple[str, ...] = ()
     choice: tuple[Table, TableLayout] | None = None
 
 
@@ -105,14 +102,6 @@ class LayoutError(DataError):
         super().__init__(message)
         self.table = table
         self.rivals = rivals
-
-
-class Objection(NamedTuple):
-    """Reason to doubt a guess; ``is_fatal`` if the guess leaves nothing to vote on."""
-
-    reason: str
-    rivals: Sequence[Rival] = ()
-    is_fatal: bool = False
 
 
 @dataclass(frozen=True, eq=False)

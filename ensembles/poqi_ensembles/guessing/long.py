@@ -288,6 +288,8 @@ def layouts_with_number_in_each_row(
             yield from _in_one_sample(
                 Schema(answer=paths_of(other), scores=paths_of(name)), values, shared
             )
+    if np.isnan(values).all():
+        return
     # Some confidences may be invalid.
     least, greatest = np.nanquantile(as_probabilities(values), [0.02, 0.98], method="nearest")
     for other, texts in answers.items():

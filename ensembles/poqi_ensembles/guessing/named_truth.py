@@ -16,7 +16,7 @@ from poqi_ensembles.formats.cells import as_numbers
 from poqi_ensembles.formats.coded import Coded, objects_of
 from poqi_ensembles.formats.table import Column, Table, some_rows
 from poqi_ensembles.guessing.keyed_records import select_record_field
-from poqi_ensembles.guessing.layout import LayoutError, Rival, TableLayout, paths_of
+from poqi_ensembles.guessing.layout import LayoutError, TableLayout, paths_of
 from poqi_ensembles.guessing.proposal import propose
 from poqi_ensembles.guessing.repeated_votes import (
     is_copied,
@@ -29,6 +29,7 @@ from poqi_ensembles.kinds.assembly import Found
 from poqi_ensembles.kinds.checks import kappa
 from poqi_ensembles.reading.answers import ModelAnswers, most
 from poqi_ensembles.reading.column_copies import find_differing
+from poqi_ensembles.reading.doubts import Doubt, Rival
 from poqi_ensembles.reading.fields import place_in
 from poqi_ensembles.reading.files import GivenFiles
 from poqi_ensembles.reading.names import (
@@ -46,7 +47,7 @@ from poqi_ensembles.reading.paths import fields_at, path_of
 from poqi_ensembles.reading.request import ReadRequest
 from poqi_ensembles.reading.schema import ROLES, Schema
 from poqi_ensembles.reading.spelling import classes_of_labels
-from poqi_runner.errors import DataError, setting
+from poqi_runner.errors import DataError
 
 
 def propose_for_task(
@@ -73,19 +74,15 @@ def propose_for_task(
     is_compared = sum(one.field(path_of(column.name)) is not None for one in guess.models) > 1
     is_compared = is_compared and (own is None or own.schemas[0].model == guess.schemas[0].model)
     compared = guess if is_compared else own
+    rivals = [Rival(f"if {column.name} has the answers", own.schemas)] if own else []
     if compared is None or not _differs(compared, column, hints):
         if variants := [*filter(is_variant, _list_answer_fields(guess))]:
-            guess.files.warnings.append(
-                f"{variants[0]} votes, since all models have the same {column.name}; if that has "
-                f"their answers, name it with {setting('answer')}"
-            )
+            doubt = f"{variants[0]} would vote, since all models have the same {column.name}"
+            guess.files.warnings.append(Doubt(doubt, rivals))
         return guess
     if _is_outdated_copy(guess, column, hints):
-        guess.files.warnings.append(
-            f"the models' own {column.name} differs between them, and does not vote beside "
-            f"{first_of(_list_answer_fields(guess), 3)}; if it has their answers, and not the true "
-            f"labels, name it with {setting('answer')}"
-        )
+        doubt = f"the models' own {column.name} differs between them, and would not vote"
+        guess.files.warnings.append(Doubt(doubt, [Rival("as guessed", guess.schemas), *rivals]))
         return guess
     return _settle(column, own, guess, files, hints)
 

@@ -5,7 +5,6 @@ from collections.abc import Iterator, Sequence
 
 from poqi_common.words import first_of
 from poqi_ensembles.formats.table import Table
-from poqi_ensembles.guessing.layout import Objection, Rival
 from poqi_ensembles.guessing.ranks import find_ranks
 from poqi_ensembles.guessing.repeated_votes import (
     SELDOM,
@@ -20,6 +19,7 @@ from poqi_ensembles.guessing.votes import cells_of, columns_that_vote
 from poqi_ensembles.kinds.assembly import Found
 from poqi_ensembles.kinds.checks import kappa
 from poqi_ensembles.reading.answers import ModelAnswers, most
+from poqi_ensembles.reading.doubts import Doubt, Rival
 from poqi_ensembles.reading.fields import place_in, select
 from poqi_ensembles.reading.files import GivenFiles
 from poqi_ensembles.reading.names import (
@@ -36,6 +36,7 @@ from poqi_ensembles.reading.names import (
     names_own_answers,
     role_by_name,
     says,
+    true_columns,
     words_of,
 )
 from poqi_ensembles.reading.paths import path_of
@@ -50,7 +51,7 @@ _TIME = re.compile(r"\d:\d\d|\d{4}[-/]\d\d[-/]\d\d|^\d{10,}$")
 """Pattern for a time of day, a date, or the seconds since 1970."""
 
 
-def prediction_passed_over(found: Found, request: ReadRequest) -> Objection | None:
+def prediction_passed_over(found: Found, request: ReadRequest) -> Doubt | None:
     """Doubt a guess that neither uses nor repeats a column of predicted classes."""
     parts = [part for part in found.schemas if part.role in ("answer", "scores")]
     if not parts or (request.label_col and parts[0].answer == (path_of(request.label_col),)):
@@ -66,7 +67,7 @@ def prediction_passed_over(found: Found, request: ReadRequest) -> Objection | No
     if not (rivals := [one for one in offered if {*one.usecols} & {*names}]):
         return None
     shown = first_of([*dict.fromkeys(names)], 5)
-    return Objection(f"the answers may be in {shown}, which the guess would not use", rivals)
+    return Doubt(f"the answers may be in {shown}, which the guess would not use", rivals)
 
 
 def rivals_by_predictions(
@@ -80,7 +81,8 @@ def rivals_by_predictions(
     groups = [[own[min(rank, len(own) - 1)] for own in lists] for rank in range(3)]
     columns = tables[0].scalars
     if len(files.models) == len(tables) == 1 and not any(map(is_model, columns)):
-        classes = {name: {*cells_of(columns[name])} for name in lists[0]}
+        true = true_columns(lists[0])
+        classes = {name: {*cells_of(columns[name])} for name in lists[0] if name not in true}
         groups = columns_that_vote(classes) or groups
     for voters in dict.fromkeys((*dict.fromkeys(group),) for group in groups):
         caption = f"if {first_of(voters, 5)} {'have' if voters[1:] else 'has'} the votes"
@@ -119,6 +121,8 @@ def _list_predictions(table: Table, also: Sequence[str]) -> list[str]:
     lower = find_ranks(table.scalars).lower if names else ()
     names = [name for name in names if name not in lower]
     names = [name for name in names if not is_variant(name)] or names
+    # Numbers come before names, so that all files offer the same.
+    names.sort(key=lambda name: kind_of_cells([table.scalars[name]]) == "text")
     return sorted(names, key=lambda name: not is_the_prediction(name))
 
 

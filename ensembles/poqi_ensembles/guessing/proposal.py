@@ -19,7 +19,7 @@ from poqi_ensembles.guessing.keys import (
     sample_columns,
     with_model_column,
 )
-from poqi_ensembles.guessing.layout import LayoutError, Rival, SharedColumns, TableLayout
+from poqi_ensembles.guessing.layout import LayoutError, SharedColumns, TableLayout
 from poqi_ensembles.guessing.parts import (
     answer_same_samples,
     are_classes,
@@ -36,6 +36,7 @@ from poqi_ensembles.kinds.checks import SAME_LABELS
 from poqi_ensembles.kinds.classes.numbering import is_sentence
 from poqi_ensembles.kinds.texts.statements import is_refusal
 from poqi_ensembles.reading.answers import ModelAnswers, most, usual
+from poqi_ensembles.reading.doubts import Doubt, Rival
 from poqi_ensembles.reading.fields import select
 from poqi_ensembles.reading.file_patterns import pattern_of, with_ignored
 from poqi_ensembles.reading.files import GivenFiles, no_true_column
@@ -624,7 +625,7 @@ def _with_samples(
 
 
 def _with_missing(schema: Schema, group: _Group, files: GivenFiles, hints: ReadRequest) -> Schema:
-    """Add the texts with which language models refuse to answer, and warn of doubtful blanks."""
+    """Add the texts with which language models refuse to answer, and doubt possible labels."""
     if schema.role != "answer" or hints.named_answers or hints.kind == "texts":
         return schema
     said: set[str] = set()
@@ -642,16 +643,11 @@ def _with_missing(schema: Schema, group: _Group, files: GivenFiles, hints: ReadR
         }
         true.update(*(table.scalars[name].texts.values for name in true_columns([*table.scalars])))
         said |= own
-        files.warnings += [
-            f"{table.place}: {word} counts as no answer; if it is a label, name all labels with "
-            f"{setting('classes')}"
-            for word in sorted(own & POSSIBLE_LABELS)
-            if table.is_file
-        ]
     refusals = sorted(text for text in said - true if is_sentence(text) and is_refusal(text))
-    files.warnings += [
-        f"{text[:60]!r} counts as no answer; if it is a label, name them all with "
-        f"{setting('classes')}"
-        for text in refusals[:1]
-    ]
+    blanks = sorted(said & POSSIBLE_LABELS) if group.tables[0].is_file else []
+    for text in (*blanks, *refusals[:1]):
+        remark = f"{text[:60]!r} counts as no answer"
+        if text in true or not true:  # Else the true labels show that it is none of them.
+            remark = Doubt(f"{remark}; if it is a label, name all with {setting('classes')}")
+        files.warnings.append(remark)
     return schema._replace(missing=(*schema.missing, *refusals))

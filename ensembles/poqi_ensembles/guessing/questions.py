@@ -1,5 +1,6 @@
 """Ask the user: list the fields, and offer the readings as schemas, or else one to fill in."""
 
+import re
 from collections.abc import Mapping, Sequence
 
 from poqi_common.terminal import table as text_table
@@ -8,9 +9,10 @@ from poqi_ensembles.errors import AmbiguousKindError, OneNumberError, extend_mes
 from poqi_ensembles.formats.registry import ending_of, is_text_file, stem_of
 from poqi_ensembles.formats.table import Table
 from poqi_ensembles.guessing.guess import shortened
-from poqi_ensembles.guessing.layout import LayoutError, Rival
+from poqi_ensembles.guessing.layout import LayoutError
 from poqi_ensembles.kinds.classes.scores import ONE_NUMBER
 from poqi_ensembles.reading.containers import value_column
+from poqi_ensembles.reading.doubts import Rival
 from poqi_ensembles.reading.field_list import values_by_path
 from poqi_ensembles.reading.file_patterns import pattern_of
 from poqi_ensembles.reading.files import GivenFiles
@@ -94,7 +96,8 @@ def asked(
     doubt: str, table: Table, files: GivenFiles, offers: Mapping[str, Sequence[Schema]]
 ) -> DataError:
     """Complete a doubt about a table with its fields, and with the schemas ``offers``."""
-    lines = [f"{doubt}.", *_about_tags(table), *_fields(table)]
+    end = "" if re.search(r"(--\w+ |=)[^;]*$", doubt) else "."  # It would be copied with an option.
+    lines = [doubt + end, *_about_tags(table), *_fields(table)]
     lines += [*to_choose_from(offers), ""] if offers else []
     lines += _template(table, files)
     return LayoutError("\n".join(lines), table)

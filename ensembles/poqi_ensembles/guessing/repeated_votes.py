@@ -53,7 +53,8 @@ def follows_from(cells: Coded, model: ModelAnswers, exceptions: float = _TIES) -
         if answers.shape[1] == 1:
             scores = [best[is_clear & (codes == code)] for code in {*codes[is_clear]}]
             ranges = sorted((own.min(), own.max()) for own in scores)
-            if all(high <= low for (_, high), (low, _) in pairwise(ranges)):
+            varies = len(ranges) < 2 or ranges[0][0] < ranges[-1][1]  # A constant explains nothing.
+            if varies and all(high <= low for (_, high), (low, _) in pairwise(ranges)):
                 return True
         else:
             is_clear &= ~np.isclose(best[:, 0], best[:, 1], rtol=0.01)

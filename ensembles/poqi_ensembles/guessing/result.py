@@ -8,10 +8,10 @@ from itertools import chain, product, starmap
 from poqi_common.words import counted
 from poqi_ensembles.formats.table import Table
 from poqi_ensembles.guessing.axes import with_doubt_about_models
-from poqi_ensembles.guessing.evidence import checked
+from poqi_ensembles.guessing.evidence import checked, question_about, scores_without_sum
 from poqi_ensembles.guessing.guess import understood
 from poqi_ensembles.guessing.label_studio import proposed_for_exports
-from poqi_ensembles.guessing.layout import LayoutError, Rival, TableLayout
+from poqi_ensembles.guessing.layout import LayoutError, LayoutRival, TableLayout
 from poqi_ensembles.guessing.named_truth import (
     check_records_for_task,
     has_other_task,
@@ -22,15 +22,25 @@ from poqi_ensembles.guessing.predictions import prediction_passed_over, rivals_b
 from poqi_ensembles.guessing.questions import as_question, asked
 from poqi_ensembles.guessing.rivals import crowd_in, is_turned, other_fields
 from poqi_ensembles.guessing.shared_names import different_names
+from poqi_ensembles.guessing.statistics import kind_of_cells
+from poqi_ensembles.guessing.truth import find_truth
 from poqi_ensembles.guessing.voters import ranked_models
+from poqi_ensembles.guessing.votes import have_votes
 from poqi_ensembles.guessing.votes_in_ids import check_records_for_votes, votes_without_guess
 from poqi_ensembles.kinds.assembly import Found, assembled
 from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_ensembles.reading.answers import ModelAnswers
 from poqi_ensembles.reading.containers import value_column
+from poqi_ensembles.reading.doubts import Rival, Topic, doubts_among
 from poqi_ensembles.reading.fields import select
 from poqi_ensembles.reading.files import GivenFiles
-from poqi_ensembles.reading.names import is_model
+from poqi_ensembles.reading.names import (
+    ColumnRole,
+    is_model,
+    names_samples,
+    role_by_name,
+    true_columns,
+)
 from poqi_ensembles.reading.request import ReadRequest
 from poqi_ensembles.reading.schema import Schema
 from poqi_runner.arrays import TooLargeError
@@ -38,6 +48,9 @@ from poqi_runner.errors import DataError, RequestError
 
 _MOST_OFFERS = 8
 """Maximum number of readings that are tried for a question."""
+
+_MOST_COLUMNS = 50
+"""Maximum number of columns of a table that are examined for an offer."""
 
 _LONGEST_LINE = 500
 """Number of fields in a single row above which a question offers no readings.
@@ -62,6 +75,13 @@ def guessed(files: GivenFiles, request: ReadRequest, unread: int = 0) -> LoadedA
         found, is_open = _inferred(files, request)
         found = found._replace(unread=unread if found.is_guess else 0)
         reading = checked(found, request) if is_open else assembled(found, request)
+        first, *others = files.tables
+        if first.is_file:  # The caller has the objects behind other tables.
+            reading = with_doubt_about_models(reading, request, None if others else first.document)
+        if not is_open and (doubt := ranked_models(found, reading)):
+            reading = reading.with_warning(doubt)
+        if found.is_guess and (doubts := doubts_among(reading.answers.warnings, Topic.GUESS)):
+            raise question_about(max(doubts, key=lambda one: bool(one.rivals)), found)
     except DataError as error:
         question = as_question(error, files, request.kind)
         if found is None and not isinstance(question, RequestError | TooLargeError):
@@ -79,25 +99,20 @@ def guessed(files: GivenFiles, request: ReadRequest, unread: int = 0) -> LoadedA
             rivals = [*rivals, *crowd.rivals(files)] if found else [*crowd.rivals(files), *rivals]
         offers = _offers(rivals, files, request, keys)
         raise asked(str(question), question.table, files, offers) from None
-    if not is_open and (doubt := ranked_models(found, reading)):
-        reading = reading.with_warning(doubt.reason)
-    first, *others = files.tables
-    if first.is_file:  # The caller has the objects behind other tables.
-        reading = with_doubt_about_models(reading, request, None if others else first.document)
     return _with_guess(reading) if found.is_guess else reading
 
 
 def _with_further_votes(error: DataError, files: GivenFiles, request: ReadRequest) -> DataError:
     """Turn a refusal into a question if a prediction, or a column called like ids, can vote."""
-    objection = votes_without_guess(files, request)
-    if not objection and (isinstance(error, LayoutError) or not _offers([], files, request, set())):
+    doubt = votes_without_guess(files, request)
+    if not doubt and (isinstance(error, LayoutError) or not _offers([], files, request, set())):
         return error
     table = next(table for table in files.tables if table.columns)
-    if objection is None:
+    if doubt is None:
         return LayoutError(str(error), table)
     if isinstance(error, LayoutError) and error.rivals:
-        return LayoutError(str(error), error.table, [*objection.rivals, *error.rivals])
-    return LayoutError(f"{error}; {objection.reason}", table, objection.rivals)
+        return LayoutError(str(error), error.table, [*doubt.rivals, *error.rivals])
+    return LayoutError(f"{error}; {doubt}", table, doubt.rivals)
 
 
 def _with_guess(reading: LoadedAnswers) -> LoadedAnswers:
@@ -112,11 +127,17 @@ def _offers(
     If all of them are in doubt, the columns that are called predictions are offered before them.
     """
     offers: dict[str, tuple[Schema, ...]] = {}
-    doubted: dict[tuple[Schema, ...], tuple[bool, bool]] = {}
+    doubted: dict[tuple[Schema, ...], tuple[bool, ...]] = {}
     spare = [one for one in rivals_by_predictions(files, request) if one not in rivals]
-    for rival in [*rivals[:_MOST_OFFERS], *spare]:
-        if rival in spare and (False, False) in doubted.values():
-            break
+    # A list of numbers, such as an embedding, makes the guess look for scores.
+    columns = [*files.tables[0].scalars.values()][:_MOST_COLUMNS]
+    if request.kind is None and len(files.tables) == 1 and have_votes(columns, 3):
+        spare.append(Rival("if the columns have votes", keys=Schema(kind="votes")))
+    waiting = [*rivals[:_MOST_OFFERS], *spare]
+    for rival in waiting:
+        has_no_voter = not all(one.role for one in rival.schemas)
+        if has_no_voter or (rival in spare and not all(map(any, doubted.values()))):
+            continue
         own = request._replace(
             settings=rival.keys.over(request.settings),
             models_in=rival.models_in or request.models_in,
@@ -127,7 +148,8 @@ def _offers(
             if schemas := tuple(one.over(own.parts[0]) for one in rival.schemas):
                 found = Found(*select(schemas, files.tables, files.failed), files, schemas)
             else:
-                found, _ = _inferred(files, own, choice=rival.choice)
+                choice = rival.choice if isinstance(rival, LayoutRival) else None
+                found, _ = _inferred(files, own, choice)
             reading = assembled(found, own)
             # A key that was guessed for this reading must pass the same test as any other.
             doubts = different_names(found, reading) if not (schemas or own.parts[0].sample) else ()
@@ -139,18 +161,32 @@ def _offers(
                 continue
             if has_other_task(found, request):
                 continue
+            if reading.truth is None and own.truth is None and not found.is_guess:
+                with suppress(DataError):  # A schema ends the search for true labels too.
+                    reading = assembled(found._replace(find_truth=find_truth), own)
             size = f"{counted(len(reading.sources), 'model')}, {counted(reading.samples, 'sample')}"
             if reading.schemas and reading.schemas not in offers.values():
                 offers[f"{rival.caption}: {size}"] = reading.schemas
-                passes_over = prediction_passed_over(found, request) is not None
-                doubted[reading.schemas] = _is_absurd(reading), passes_over
+                doubt = scores_without_sum(found, reading, own)
+                doubted[reading.schemas] = *_list_flaws(found, reading, request), bool(doubt)
+                waiting += [one for one in (doubt.rivals if doubt else ()) if one not in waiting]
     return dict(sorted(offers.items(), key=lambda offer: doubted[offer[1]]))
 
 
-def _is_absurd(reading: LoadedAnswers) -> bool:
-    """Return whether a reading has far more models than samples, or takes models for samples."""
+def _list_flaws(found: Found, reading: LoadedAnswers, request: ReadRequest) -> tuple[bool, ...]:
+    """Return which flaws an offer has, the worst first."""
     keys = (path for part in reading.schemas for path in part.sample)
-    return len(reading.sources) > max(10 * reading.samples, 20) or any(map(is_model, keys))
+    is_absurd = len(reading.sources) > max(10 * reading.samples, 20) or any(map(is_model, keys))
+    columns = {name: one for table in found.files.tables for name, one in table.scalars.items()}
+    voters = [name for name, key in found.used.items() if key == "answer" and name in columns]
+    true = true_columns(voters)
+    is_no_model = any(
+        (name != request.label_col and (name in true or role_by_name(name) is ColumnRole.TRUTH))
+        or (names_samples(name) and columns[name].is_distinct)
+        for name in voters
+    )
+    mixes = len({kind_of_cells([columns[name]]) == "text" for name in voters[:_MOST_COLUMNS]}) > 1
+    return is_absurd, is_no_model, mixes, prediction_passed_over(found, request) is not None
 
 
 def _inferred(

@@ -13,7 +13,7 @@ import numpy as np
 
 from poqi_ensembles.formats.coded import Coded, Indices, are_distinct, texts_of
 from poqi_ensembles.formats.table import Column, Table
-from poqi_ensembles.guessing.layout import Rival, paths_of
+from poqi_ensembles.guessing.layout import paths_of
 from poqi_ensembles.guessing.statistics import (
     cast_votes,
     kind_of_cells,
@@ -24,6 +24,7 @@ from poqi_ensembles.guessing.votes import votes_in
 from poqi_ensembles.kinds.assembly import Found
 from poqi_ensembles.kinds.checks import kappa, share_of_others
 from poqi_ensembles.reading.answers import ModelAnswers
+from poqi_ensembles.reading.doubts import Rival
 from poqi_ensembles.reading.field_list import values_by_path
 from poqi_ensembles.reading.fields import select
 from poqi_ensembles.reading.files import GivenFiles

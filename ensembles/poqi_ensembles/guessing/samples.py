@@ -12,11 +12,12 @@ import numpy as np
 
 from poqi_common.words import counted
 from poqi_ensembles.formats.coded import Coded, texts_of
-from poqi_ensembles.guessing.layout import Objection, Rival, paths_of
+from poqi_ensembles.guessing.layout import paths_of
 from poqi_ensembles.guessing.statistics import agreement_of_models, argmax_of, scores_of
 from poqi_ensembles.kinds.assembly import Found
 from poqi_ensembles.kinds.checks import SIGNIFICANT
 from poqi_ensembles.reading.answers import ModelAnswers, most
+from poqi_ensembles.reading.doubts import Doubt, Rival
 from poqi_ensembles.reading.names import ColumnRole, names_samples, role_by_name
 
 _EXAMINED = 7
@@ -32,7 +33,7 @@ SURE = 1.5 * SIGNIFICANT
 """Agreement that shows a key; it is higher than for one test, as many pairs are tried."""
 
 
-def other_keys(found: Found, samples: int) -> Iterator[Objection]:
+def other_keys(found: Found, samples: int) -> Iterator[Doubt]:
     """Doubt the key of the samples, which gives ``samples`` of them."""
     models = [model for model in found.models if not model.fault]
     models = sorted(models, key=lambda model: -model.rows)[:_EXAMINED]
@@ -60,7 +61,7 @@ def other_keys(found: Found, samples: int) -> Iterator[Objection]:
             )
             if is_better and (paths or is_unsure) and not any(map(is_sorted_by, models, cells)):
                 doubt = f"the models agree far better if {name} names the samples, and not {chosen}"
-                yield Objection(doubt, rivals)
+                yield Doubt(doubt, rivals)
         elif may_split and any(pair.rows for pair in moved.values()):
             doubt = (
                 f"{chosen} differs between the models in rows that may be the same sample by "
@@ -68,10 +69,9 @@ def other_keys(found: Found, samples: int) -> Iterator[Objection]:
                 f"{models[0].rows:,}"
             )
             if any(pair.is_better for pair in moved.values()):
-                yield Objection(doubt, rivals)
+                yield Doubt(doubt, rivals)
             elif not is_meant:
-                is_meant = True  # One warning is enough.
-                yield Objection(f"{doubt}; if they are, give a schema without this key")
+                yield Doubt(doubt, [Rival("as guessed", found.schemas), *rivals])
 
 
 def _keys(

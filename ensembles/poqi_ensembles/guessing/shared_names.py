@@ -13,15 +13,16 @@ from typing import NamedTuple
 
 from poqi_ensembles.formats.coded import texts_of
 from poqi_ensembles.guessing.keys import are_row_numbers, key_columns
-from poqi_ensembles.guessing.layout import Objection, Rival, paths_of
+from poqi_ensembles.guessing.layout import paths_of
 from poqi_ensembles.guessing.samples import POSITION, ROWS, SURE, agreement_in_pairs, is_sorted_by
 from poqi_ensembles.kinds.assembly import Found
 from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_ensembles.reading.align import align
 from poqi_ensembles.reading.answers import Complaints, ModelAnswers, most
+from poqi_ensembles.reading.doubts import Doubt, Rival
 from poqi_ensembles.reading.names import ALL_LABELS, COSTS, names_samples, role_by_name, words_of
 from poqi_ensembles.reading.paths import path_of
-from poqi_ensembles.reading.schema import Schema, written
+from poqi_ensembles.reading.schema import Schema
 from poqi_ensembles.reading.spelling import file_stem, is_file_name
 from poqi_runner.errors import DataError
 
@@ -78,7 +79,7 @@ class _Clash(NamedTuple):
         )
 
 
-def different_names(found: Found, reading: LoadedAnswers) -> Iterator[Objection]:
+def different_names(found: Found, reading: LoadedAnswers) -> Iterator[Doubt]:
     """Doubt the key of the samples if it joins rows that differ in a column of shared names."""
     models = [one for one in found.models if not one.fault and one.name not in reading.left_out]
     sources = models
@@ -101,9 +102,9 @@ def different_names(found: Found, reading: LoadedAnswers) -> Iterator[Objection]
             cells += _under_other_headers(lacking, unused, texts.values())
             column = [_Names(*own, samples().get(own[0].name, ())) for own in cells]
             if is_key:
-                yield from _other_folders(name, column)
+                yield from _other_folders(found.schemas, name, column)
             else:
-                yield from _objections(reading.schemas, name, column)
+                yield from _doubts(reading.schemas, name, column)
 
 
 def _samples_of_rows(models: Sequence[ModelAnswers]) -> dict[str, Sequence[int]]:
@@ -168,10 +169,8 @@ def _are_sentences(texts: Sequence[str]) -> bool:
     return most(" " in text for text in texts[:_FEWEST]) and not _are_files(texts)
 
 
-def _objections(
-    guess: Sequence[Schema], name: str, column: Sequence[_Names]
-) -> Iterator[Objection]:
-    """Ask if joined rows have different names; only warn if these may be spellings of one."""
+def _doubts(guess: Sequence[Schema], name: str, column: Sequence[_Names]) -> Iterator[Doubt]:
+    """Doubt joined rows that have different names, even if these may be spellings of one."""
     if _are_alike(column):
         return
     first = column[0]
@@ -191,10 +190,10 @@ def _objections(
             return
         is_sure = is_sure and names_samples(name) and not _are_counts(clash)
     if not is_sure:
-        yield _suspicion(clash, name, key)
+        yield _suspicion(clash, name, guess)
         return
     if len({one.header for one in column}) > 1:  # One schema does not fit all files.
-        yield Objection(clash.describe(name, key), is_fatal=True)
+        yield Doubt(clash.describe(name, key), is_fatal=True)
         return
     is_whole_name = most(len({*one.texts}) == len(one.texts) for one in column)
     paths = paths_of(name) if is_whole_name else (*key, *paths_of(name))
@@ -202,7 +201,7 @@ def _objections(
     if _are_paths(first.texts) and not _are_shared(column, _count_users(column)):
         keys = keys._replace(extract=(("sample", _STEM),))  # Each model has a folder of its own.
     schemas = tuple(map(keys.over, guess))
-    yield Objection(clash.describe(name, key), [Rival(f"if {name} names the samples", schemas)])
+    yield Doubt(clash.describe(name, key), [Rival(f"if {name} names the samples", schemas)])
 
 
 def _are_counts(clash: _Clash) -> bool:
@@ -212,11 +211,11 @@ def _are_counts(clash: _Clash) -> bool:
     return repeat_unevenly and ours != theirs and not ours.keys().isdisjoint(theirs)
 
 
-def _other_folders(key: str, column: Sequence[_Names]) -> Iterator[Objection]:
-    """Warn if the key's own names count as spellings of one, as fold1/7.png and fold2/7.png do."""
+def _other_folders(guess: Sequence[Schema], key: str, column: Sequence[_Names]) -> Iterator[Doubt]:
+    """Doubt that names in the key, such as fold1/7.png and fold2/7.png, are spellings of one."""
     if all(_has_folder(one.texts[0]) for one in column) and not _are_alike(column):
         if clash := _find_clash(column, are_files=True, is_marked=False):
-            yield _suspicion(clash, key, paths_of(key))
+            yield _suspicion(clash, key, guess)
 
 
 def _are_alike(column: Sequence[_Names]) -> bool:
@@ -224,13 +223,11 @@ def _are_alike(column: Sequence[_Names]) -> bool:
     return all((one.texts, one.samples) == (first.texts, first.samples) for one in column)
 
 
-def _suspicion(clash: _Clash, name: str, key: Sequence[str]) -> Objection:
+def _suspicion(clash: _Clash, name: str, guess: Sequence[Schema]) -> Doubt:
     # With `extract`, other spellings are other samples.
     exact = Schema(sample=paths_of(name), extract=(("sample", "(?s).*"),))
-    return Objection(
-        f"{clash.describe(name, key)}; if they are different samples, give a schema with "
-        f"{' and '.join(written([exact]))}"
-    )
+    rival = Rival("if they are different samples", tuple(map(exact.over, guess)))
+    return Doubt(clash.describe(name, guess[0].sample), [Rival("as guessed", (*guess,)), rival])
 
 
 def _without_spelling(texts: Sequence[str]) -> list[str]:

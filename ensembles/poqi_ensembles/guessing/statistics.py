@@ -54,6 +54,8 @@ def argmax_of(rows: Rows) -> Indices:
 
 def as_probabilities(confidences: Rows) -> Rows:
     """Convert a flat array of confidences if they are log-probabilities or percentages."""
+    if np.isnan(confidences).all():
+        return confidences
     greatest = np.nanquantile(confidences, 0.98, method="nearest")  # Some may be invalid.
     if greatest <= 0:
         return np.exp(np.minimum(confidences, 1))

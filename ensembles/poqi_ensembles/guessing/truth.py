@@ -6,7 +6,7 @@ from poqi_common.result_files import is_result
 from poqi_ensembles.formats.coded import text_of
 from poqi_ensembles.formats.registry import table_in
 from poqi_ensembles.guessing.votes import are_shared
-from poqi_ensembles.kinds.missing_marks import warnings_about_unused_labels
+from poqi_ensembles.kinds.missing_marks import doubts_about_unused_labels
 from poqi_ensembles.kinds.truth import Known, TrueLabels, TruthSearch, labels_in, labels_in_column
 from poqi_ensembles.reading.align import column_beside
 from poqi_ensembles.reading.folders import is_labels
@@ -95,5 +95,5 @@ def _labels_in_folder(search: TruthSearch, known: Known) -> TrueLabels | None:
                 errors.append(error)
     if errors and search.request.match_by:  # The user expects a file of labels.
         raise errors[0]
-    files.warnings += warnings_about_unused_labels(errors)
+    files.warnings += doubts_about_unused_labels(errors)
     return None

@@ -11,12 +11,12 @@ import numpy as np
 
 from poqi_ensembles.formats.header import is_unnamed
 from poqi_ensembles.formats.table import Column, Table, some_rows
-from poqi_ensembles.guessing.layout import Objection, Rival
 from poqi_ensembles.guessing.repeated_votes import list_voters, predict_column, repeats_votes
 from poqi_ensembles.guessing.statistics import as_probabilities, kind_of_cells, pooled_votes
 from poqi_ensembles.kinds.assembly import Found
 from poqi_ensembles.kinds.checks import kappa
 from poqi_ensembles.reading.answers import ModelAnswers, most
+from poqi_ensembles.reading.doubts import Doubt, Rival
 from poqi_ensembles.reading.names import (
     ANSWERS,
     MODEL_LABELS,
@@ -46,7 +46,7 @@ _LEAST_CONFIDENCE = 0.1
 """Probability that the best class has if good models agree, however many classes there are."""
 
 
-def votes_passed_over(found: Found, table: Table, request: ReadRequest) -> Objection | None:
+def votes_passed_over(found: Found, table: Table, request: ReadRequest) -> Doubt | None:
     """Doubt a guess with one field for all models, if an unused column is likelier to vote."""
     models = [one for one in found.models if not one.fault][:_MOST_MODELS]
     (schema, *_), is_lone = found.schemas, len(found.files.models) == 1
@@ -68,7 +68,7 @@ def votes_passed_over(found: Found, table: Table, request: ReadRequest) -> Objec
         Rival(f"if {name} has the votes", keys=Schema(kind="votes"), usecols=(name,))
         for name in names[:3]
     ]
-    return Objection(f"the answers may be in {names[0]}, {doubt}", rivals) if names else None
+    return Doubt(f"the answers may be in {names[0]}, {doubt}", rivals) if names else None
 
 
 def _list_candidates(found: Found, table: Table, request: ReadRequest) -> Iterator[Column]:

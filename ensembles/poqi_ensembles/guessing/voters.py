@@ -12,7 +12,7 @@ from poqi_core.protocols.rules import most_faults
 from poqi_ensembles.formats.coded import Coded, texts_of
 from poqi_ensembles.formats.table import Column, Table, thinned
 from poqi_ensembles.guessing.bystanders import compare_with_voters
-from poqi_ensembles.guessing.layout import Objection, Rival, paths_of
+from poqi_ensembles.guessing.layout import paths_of
 from poqi_ensembles.guessing.ranks import Ranks, find_ranks, find_ranks_by_cells
 from poqi_ensembles.guessing.repeated_votes import SELDOM, follows_from
 from poqi_ensembles.guessing.statistics import (
@@ -27,6 +27,7 @@ from poqi_ensembles.kinds.assembly import Found
 from poqi_ensembles.kinds.checks import SIGNIFICANT, kappa
 from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_ensembles.reading.answers import ModelAnswers, most
+from poqi_ensembles.reading.doubts import Doubt, Rival
 from poqi_ensembles.reading.names import (
     are_called_voters,
     called_true,
@@ -35,9 +36,10 @@ from poqi_ensembles.reading.names import (
     marks_right_answers,
     words_of,
 )
+from poqi_ensembles.reading.paths import path_of
+from poqi_ensembles.reading.schema import Schema
 from poqi_ensembles.reading.spelling import series_of
 from poqi_runner.arrays import AnyArray
-from poqi_runner.errors import setting
 from poqi_runner.votes import SparseVotes
 
 _COMPARED_ROWS = 10_000
@@ -47,7 +49,7 @@ _COMPARED_COLUMNS = 200
 """Maximum number of unused columns that are examined."""
 
 _FEWEST_MODELS = 3
-"""Number of models that are read, with a warning, beside more columns that could vote."""
+"""Number of models that are offered first, beside more columns that could vote."""
 
 _CORRELATED = 0.25
 """Kappa that features which merely correlate seldom reach."""
@@ -70,7 +72,7 @@ _FEW_LABELS = 20
 
 def voters_left_out(
     found: Found, table: Table, truth: str | None, *, is_steady: bool
-) -> Objection | None:
+) -> Doubt | None:
     """Doubt the models of a table if more columns could vote, or any while the votes hardly vary.
 
     A few liars can agree better than the honest models, so no score may settle this.  What liars
@@ -116,9 +118,9 @@ def voters_left_out(
     )
     # Three columns that vote alike, beside features with other names, are an ordinary test set.
     are_alike = {*map(series_of, chosen)} & {*map(series_of, left_out)}
-    if lively or len(models) < _FEWEST_MODELS or are_alike or are_called_voters(left_out):
-        return Objection(doubt, [_with_voters(found, group) for group in lively or groups])
-    return Objection(f"{doubt}; if so, list all with {setting('answer')}")
+    is_likely = lively or len(models) < _FEWEST_MODELS or are_alike or are_called_voters(left_out)
+    guess = [] if is_likely else [Rival("as guessed", found.schemas)]
+    return Doubt(doubt, [*guess, *(with_voters(found, group) for group in lively or groups)])
 
 
 def kappa_of(table: Table, names: Sequence[str]) -> float:
@@ -138,13 +140,14 @@ def without(found: Found, *paths: str) -> Rival:
     return Rival(caption, tuple(one._replace(ignore=(*one.ignore, *paths)) for one in schemas))
 
 
-def _with_voters(found: Found, names: Sequence[str]) -> Rival:
+def with_voters(found: Found, names: Sequence[str]) -> Rival:
+    """Return the guess in which exactly the columns ``names`` vote."""
     keys = found.schemas[0]._replace(answer=paths_of(*names), scores=(), number=(), ignore=())
     return Rival(f"if the models are {first_of(names, 5)}", (keys,))
 
 
-def doubtful_voters(found: Found, table: Table) -> Iterator[Objection]:
-    """Suspect a column such as ``reward`` if too little shows whether it is a further model."""
+def doubtful_voters(found: Found, table: Table) -> Iterator[Doubt]:
+    """Doubt a column such as ``reward`` if too little shows whether it is a further model."""
     names = {one.alias or one.name for one in found.models}
     voters = [one for name, one in table.scalars.items() if name in names]
     others = [one for one in voters if not is_bookkeeping(one.name)]
@@ -152,16 +155,21 @@ def doubtful_voters(found: Found, table: Table) -> Iterator[Objection]:
         if not is_bookkeeping(name) or kind_of_cells([column]) in ("text", "nothing"):
             continue
         likeness = compare_with_voters(column, others)
-        advice = f"list the models with {setting(found.schemas[0].role)}"
         if name in names and likeness.can_vote and not likeness.is_sure:
-            yield Objection(f"{name} votes, as it is like the models; if it is none, {advice}")
+            yield Doubt(
+                f"{name} is like the models, but may be none", [without(found, path_of(name))]
+            )
         # Each unused column of a data frame gets a warning anyway.
         elif table.is_file and not found.used.get(name) and likeness.can_vote and not is_fold(name):
-            doubt = f"{name} does not vote, as it agrees less than the models do"
-            yield Objection(f"{doubt}; if it is one, {advice}")
+            keys = Schema(kind="votes" if found.schemas[0].role == "answer" else None)
+            rival = Rival(
+                f"if {name} votes", keys=keys, usecols=(*(one.name for one in voters), name)
+            )
+            doubt = f"{name} would not vote, as it agrees less than the models do"
+            yield Doubt(doubt, [Rival("as guessed", found.schemas), rival])
 
 
-def ranked_columns(found: Found, table: Table) -> Objection | None:
+def ranked_columns(found: Found, table: Table) -> Doubt | None:
     """Offer the first choices as voters if columns like ``vit_1`` and ``vit_2`` never agree."""
     voters = [name for name, key in found.used.items() if key == "answer" and name in table.scalars]
     if len(voters) < 2 or found.files.tables[1:] or found.schemas[0].role != "answer":
@@ -170,10 +178,10 @@ def ranked_columns(found: Found, table: Table) -> Objection | None:
     kept = [*ranks.first, *(name for name in voters if name not in (*ranks.first, *ranks.lower))]
     if {*kept} == {*voters} or {*voters}.isdisjoint((*ranks.first, *ranks.lower)):
         return None
-    return Objection(_describe_ranks(ranks), [_with_voters(found, kept)])
+    return Doubt(_describe_ranks(ranks), [with_voters(found, kept)])
 
 
-def ranked_models(found: Found, reading: LoadedAnswers) -> Objection | None:
+def ranked_models(found: Found, reading: LoadedAnswers) -> Doubt | None:
     """Doubt models such as ``vit_top2`` that have files or rows of their own."""
     votes, names = reading.answers.votes, reading.names
     if reading.kind != "classes" or isinstance(votes, SparseVotes) or votes.ndim != 2:
@@ -188,9 +196,9 @@ def ranked_models(found: Found, reading: LoadedAnswers) -> Objection | None:
     if not ranks.lower:
         return None
     if len({*paths.values()}) < len(found.models):
-        return Objection(f"{_describe_ranks(ranks)}; if so, leave them out")
+        return Doubt(f"{_describe_ranks(ranks)}; if so, leave them out")
     places = (found.files.place_of(paths[name]) for name in ranks.lower if name in paths)
-    return Objection(_describe_ranks(ranks), [without(found, *places)])
+    return Doubt(_describe_ranks(ranks), [without(found, *places)])
 
 
 def _describe_ranks(ranks: Ranks) -> str:
@@ -200,28 +208,21 @@ def _describe_ranks(ranks: Ranks) -> str:
     )
 
 
-def raw_voters(found: Found) -> Objection | None:
-    """Offer a second reading if more columns than may lie have the raw texts of others."""
-    raw = [name for columns in _voters_by_table(found) for name in raw_columns(columns)]
-    return _voting_twice(found, raw) if raw else None
-
-
-def single_raw_voters(found: Found, crashed: Collection[str]) -> Objection | None:
-    """Suspect each running voter that has the raw texts from which another one was parsed."""
+def raw_voters(found: Found, crashed: Collection[str]) -> Doubt | None:
+    """Doubt each running voter that has the raw texts from which another one was parsed."""
     pairs = [
         (columns[parsed], columns[raw])
         for columns in _voters_by_table(found, crashed)
         for parsed, raw in _raw_pairs(columns, is_alone=len(found.files.tables) == 1)
-    ][:3]
+    ]
     if not pairs:
         return None
-    shown = "; ".join(f"{parsed.name} and {raw.name}" for parsed, raw in pairs)
-    how_often = "never" if all(_never_differ(*pair) for pair in pairs) else "seldom"
-    doubt = f"one model may vote twice, since these {how_often} differ: {shown}"
-    return Objection(f"{doubt}; if so, list the models with {setting('answer')}")
+    shown = "; ".join(f"{parsed.name} and {raw.name}" for parsed, raw in pairs[:3])
+    rivals = _voting_twice(found, [raw.name for _, raw in pairs]).rivals
+    return Doubt(f"one model may vote twice, since these seldom differ: {shown}", rivals)
 
 
-def all_doubled(found: Found, copies: Mapping[str, str]) -> Objection | None:
+def all_doubled(found: Found, copies: Mapping[str, str]) -> Doubt | None:
     """Doubt tables in which every voter has a copy, by ``copies``: each copy -> its original."""
     if len({*copies, *copies.values()}) < len(found.models):
         return None
@@ -247,13 +248,13 @@ def _voters_by_table(found: Found, crashed: Collection[str] = ()) -> Iterator[di
         yield {name: one for name, one in table.scalars.items() if name in voters}
 
 
-def _voting_twice(found: Found, repeating: Sequence[str]) -> Objection:
+def _voting_twice(found: Found, repeating: Sequence[str]) -> Doubt:
     """Return the second reading, in which the ``repeating`` columns do not vote."""
     doubt = f"one model may vote twice, since {first_of(repeating, 5)} repeat other voters' answers"
     if found.files.tables[1:]:
-        return Objection(doubt, [without(found, *paths_of(*repeating))])
+        return Doubt(doubt, [without(found, *paths_of(*repeating))])
     kept = [one.alias for one in found.models if one.alias not in repeating]
-    return Objection(doubt, [_with_voters(found, kept)])
+    return Doubt(doubt, [with_voters(found, kept)])
 
 
 def _raw_pairs(columns: Mapping[str, Column], *, is_alone: bool) -> Iterator[tuple[str, str]]:
@@ -274,22 +275,11 @@ def _raw_pairs(columns: Mapping[str, Column], *, is_alone: bool) -> Iterator[tup
                 yield parsed, raw
 
 
-def _never_differ(parsed: Column, raw: Column) -> bool:
-    """Return whether each raw text, in all rows, contains the parsed answer and is no other one."""
-    rows = {*zip(texts_of(votes_in(parsed)), texts_of(votes_in(raw)), strict=True)}
-    answers = {answer for answer, _ in rows}
-    return all(
-        text == answer if text in answers else _contains(text.casefold(), answer.casefold())
-        for answer, text in rows
-        if answer and text
-    )
-
-
 def _contains(text: str, answer: str) -> bool:
     return f" {words_of(answer)} " in f" {words_of(text)} "
 
 
-def two_series(models: Sequence[ModelAnswers]) -> Objection | None:
+def two_series(models: Sequence[ModelAnswers]) -> Doubt | None:
     """Doubt voters such as ``hair_1``, ``hair_2``, ``pen_1`` and ``pen_2`` that agree as two."""
     for number in r"\d+(?=\D*$)", r"\d+":  # In q1_rater2, either number can be the voter's.
         series: dict[str, dict[str, ModelAnswers]] = {}
@@ -305,9 +295,12 @@ def two_series(models: Sequence[ModelAnswers]) -> Objection | None:
         )
         if across <= _APART * within and (within or number != r"\d+"):
             shown = " and ".join(f"{own[shared[0]].name}, ..." for own in (first, second))
-            return Objection(
-                f"two series vote together, but may answer different questions: {shown}; "
-                f"if so, list one series with {setting('answer')}"
+            columns = (
+                (*(one.alias or one.name for one in own.values()),) for own in (first, second)
+            )
+            return Doubt(
+                f"two series vote together, but may answer different questions: {shown}",
+                [Rival(f"if the models are {first_of(own, 5)}", usecols=own) for own in columns],
             )
     return None
 
@@ -380,7 +373,7 @@ def has_lists(column: Column) -> bool:
     return len(labels) <= _FEW_LABELS and has_repeats and is_varied
 
 
-def several_voters_in_a_file(found: Found) -> Objection | None:
+def several_voters_in_a_file(found: Found) -> str | None:
     """Doubt a file with several models, if as many other files have one each.
 
     Otherwise a single liar could outvote all others by writing more columns.  If each of them
@@ -397,8 +390,8 @@ def several_voters_in_a_file(found: Found) -> Objection | None:
     outside = [model for model in models if model.path != path][:12]
     are_own = all(kappa(*pooled_votes(pair)) < 1 for pair in combinations(inside, 2))
     if are_own and all(any(kappa(*pooled_votes([a, b]), 1) for b in outside) for a in inside):
-        return Objection(
+        return (
             f"{path} has {count} of the {len(found.models)} votes, and other files one each; the "
             "guarantees count each as a model of its own"
         )
-    return Objection(doubt, [without(found, found.files.place_of(path))])
+    return Doubt(doubt, [without(found, found.files.place_of(path))])

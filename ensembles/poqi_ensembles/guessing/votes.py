@@ -18,7 +18,6 @@ from poqi_ensembles.formats.header import is_unnamed
 from poqi_ensembles.formats.table import Column, Table, thinned
 from poqi_ensembles.guessing.layout import (
     LayoutError,
-    Rival,
     SharedColumns,
     TableLayout,
     paths_of,
@@ -26,6 +25,7 @@ from poqi_ensembles.guessing.layout import (
 )
 from poqi_ensembles.guessing.statistics import agreement_of_models, one_hot
 from poqi_ensembles.kinds.checks import SIGNIFICANT
+from poqi_ensembles.reading.doubts import Rival
 from poqi_ensembles.reading.names import (
     ALL_LABELS,
     COMPUTED,

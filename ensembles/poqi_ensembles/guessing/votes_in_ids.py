@@ -15,7 +15,7 @@ from poqi_ensembles.formats.coded import Coded, are_distinct, objects_of
 from poqi_ensembles.formats.header import is_unnamed
 from poqi_ensembles.formats.table import Table, some_rows
 from poqi_ensembles.guessing.keyed_records import select_record_field
-from poqi_ensembles.guessing.layout import LayoutError, Objection, Rival
+from poqi_ensembles.guessing.layout import LayoutError
 from poqi_ensembles.guessing.proposal import propose
 from poqi_ensembles.guessing.repeated_votes import group_copies, list_voters, repeats_votes
 from poqi_ensembles.guessing.statistics import constant_sum, kind_of_cells, pooled_votes
@@ -24,6 +24,7 @@ from poqi_ensembles.kinds.assembly import Found
 from poqi_ensembles.kinds.checks import kappa
 from poqi_ensembles.reading.answers import ModelAnswers, most, usual
 from poqi_ensembles.reading.column_copies import find_differing
+from poqi_ensembles.reading.doubts import Doubt, Rival
 from poqi_ensembles.reading.files import GivenFiles
 from poqi_ensembles.reading.names import (
     ANSWERS,
@@ -48,7 +49,7 @@ _WEAK = 0.5
 """Kappa that the row numbers of two splits into folds do not reach, even in sorted rows."""
 
 
-def votes_beside_guess(found: Found, table: Table, request: ReadRequest) -> Objection | None:
+def votes_beside_guess(found: Found, table: Table, request: ReadRequest) -> Doubt | None:
     """Doubt a guess that leaves such a column unused."""
     models = sorted((one for one in found.models if not one.fault), key=lambda one: -one.rows)
     models, paths = models[:_MOST_MODELS], " ".join(found.schemas[0].values)
@@ -81,11 +82,11 @@ def votes_beside_guess(found: Found, table: Table, request: ReadRequest) -> Obje
             doubt = _object_to(name)
             is_unsure = are_folds and not has_confidence(table.scalars[name], models, request)
             guess = [Rival("as guessed", found.schemas)] if is_unsure else []
-            return doubt._replace(rivals=[*guess, *doubt.rivals])
+            return Doubt(doubt, [*guess, *doubt.rivals])
     return None
 
 
-def votes_without_guess(files: GivenFiles, request: ReadRequest) -> Objection | None:
+def votes_without_guess(files: GivenFiles, request: ReadRequest) -> Doubt | None:
     """Offer such a column for tables in which the guess has found no answers."""
     tables = [table for table in files.tables if table.columns]
     if not tables or request.usecols or request.kind not in (None, "votes"):
@@ -106,7 +107,7 @@ def _list_candidates(table: Table, request: ReadRequest) -> Iterator[str]:
             yield name
 
 
-def _try_as_votes(name: str, files: GivenFiles, request: ReadRequest) -> Objection | None:
+def _try_as_votes(name: str, files: GivenFiles, request: ReadRequest) -> Doubt | None:
     """Let a column vote, and offer that if the models then agree."""
     settings = request.settings._replace(kind="votes")
     with suppress(DataError):
@@ -130,7 +131,7 @@ def check_records_for_votes(files: GivenFiles, request: ReadRequest) -> None:
         is_class = name == "id" and len(np.unique(found.models[0].array)) <= 2
         if not (is_class and kappa(*pooled_votes(found.models)) == 1):
             doubt, table = _object_to(name, found.schemas), files.tables[0]
-            raise LayoutError(doubt.reason, table, doubt.rivals)
+            raise LayoutError(doubt, table, doubt.rivals)
 
 
 def _vote_alike(models: Sequence[ModelAnswers]) -> bool:
@@ -179,7 +180,7 @@ def _counts_up(cells: Coded) -> bool:
     return bool(are_rows or np.isin(steps, (0, 1)).all() or len(cells.used) == 1)
 
 
-def _object_to(name: str, schemas: tuple[Schema, ...] = ()) -> Objection:
+def _object_to(name: str, schemas: tuple[Schema, ...] = ()) -> Doubt:
     rival = Rival(f"if {name} has the votes", schemas, keys=Schema(kind="votes"), usecols=(name,))
     doubt = f"{name} is called like ids, but its values repeat, as the classes of votes do"
-    return Objection(doubt, [rival])
+    return Doubt(doubt, [rival])

@@ -21,12 +21,12 @@ from poqi_ensembles.kinds.match_key import (
 from poqi_ensembles.kinds.output_samples import RowMatch
 from poqi_ensembles.kinds.outputs import Source
 from poqi_ensembles.kinds.truth import TrueLabels, TruthSearch
-from poqi_ensembles.kinds.truth_rows import match_by_ids, place_rows
-from poqi_ensembles.kinds.truth_warnings import (
-    warnings_about_last_column,
-    warnings_about_position,
-    warnings_about_unread_ids,
+from poqi_ensembles.kinds.truth_doubts import (
+    doubts_about_last_column,
+    doubts_about_position,
+    doubts_about_unread_ids,
 )
+from poqi_ensembles.kinds.truth_rows import match_by_ids, place_rows
 from poqi_ensembles.reading.answers import Complaints, ModelAnswers
 from poqi_ensembles.reading.fields import select
 from poqi_ensembles.reading.label_match import LabelMatch, MatchedBy
@@ -98,7 +98,7 @@ class AlignedAnswers(NamedTuple):
             name="the truth",
         )
         if not (paths or schema.truth):
-            job.complaints.warn(*warnings_about_last_column(table, outputs))
+            job.complaints.warn(*doubts_about_last_column(table, outputs))
         paths = paths or (schema.truth or path_of(table.columns[-1].name),)
         (true,), used = select([own.with_values(role, paths)], [table])
         complaints = Complaints([true])
@@ -138,9 +138,9 @@ class AlignedAnswers(NamedTuple):
         # Masks are taken from the table itself, and so stay in its order.
         if are_masks or true.samples is None:
             self.job.complaints.warn(
-                *warnings_about_unread_ids(table, others, outputs)
+                *doubts_about_unread_ids(table, others, outputs)
                 if are_masks
-                else warnings_about_position(table, others, outputs)
+                else doubts_about_position(table, others, outputs)
             )
             return RowMatch(MatchedBy.POSITION, rows), true, at
         if at is not None:

@@ -19,7 +19,7 @@ from poqi_ensembles.formats.registry import table_in
 from poqi_ensembles.formats.table import LEAST_ROWS_READ, Table, TableOptions
 from poqi_ensembles.kinds.aligned import AlignedAnswers
 from poqi_ensembles.kinds.checks import some_votes, warnings_about_authors
-from poqi_ensembles.kinds.class_spellings import warnings_about_spellings
+from poqi_ensembles.kinds.class_spellings import doubts_about_spellings
 from poqi_ensembles.kinds.classes.encoding import turned
 from poqi_ensembles.kinds.copies import Repetitions, warnings_about_twins
 from poqi_ensembles.kinds.encoding import Encoding, usual_role
@@ -28,14 +28,15 @@ from poqi_ensembles.kinds.match_key import check_match_applies
 from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_ensembles.kinds.registry import ANSWER_KINDS
 from poqi_ensembles.kinds.repeated_names import warnings_about_repeated_names
-from poqi_ensembles.kinds.rival_labels import warnings_about_rivals
-from poqi_ensembles.kinds.shifted_ids import warnings_about_first_id
+from poqi_ensembles.kinds.rival_labels import doubts_about_rivals
+from poqi_ensembles.kinds.shifted_ids import doubts_about_first_id
 from poqi_ensembles.kinds.truth import TruthFinder, TruthSearch
 from poqi_ensembles.reading.align import SampleAxis, align, column_beside
 from poqi_ensembles.reading.answers import Complaints, ModelAnswers, most
+from poqi_ensembles.reading.doubts import Doubt, Rival, Topic, topic_for
 from poqi_ensembles.reading.file_patterns import without_needless_ignores
 from poqi_ensembles.reading.files import GivenFiles
-from poqi_ensembles.reading.label_match import MatchedBy
+from poqi_ensembles.reading.label_match import LabelSource, MatchedBy
 from poqi_ensembles.reading.models import choose_nodes
 from poqi_ensembles.reading.names import has_word_for_truth
 from poqi_ensembles.reading.paths import captured, is_ignored, path_of
@@ -127,10 +128,10 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
     reader = ANSWER_KINDS[_name_of_reader(job, kind)]
     reading = reader.read(AlignedAnswers(job, search, bool(selected.schemas)))
     check_match_applies(request, reading.label_match)
-    complaints.warn(*warnings_about_rivals(reading, search))
-    complaints.warn(*warnings_about_first_id(reading, search))
+    complaints.warn(*doubts_about_rivals(reading, search))
+    complaints.warn(*doubts_about_first_id(reading, search))
     if kind != "texts":
-        complaints.warn(*warnings_about_spellings(reading, search.models, classes))
+        complaints.warn(*doubts_about_spellings(reading, search.models, classes))
     repetitions = Repetitions(reading)
     reading = replace(
         reading,
@@ -146,10 +147,10 @@ def assembled(selected: Found, request: ReadRequest) -> LoadedAnswers:
     running = [model for model in search.models if model.name not in crashed]
     complaints.warn(*repetitions.warnings(files.authors.keys(), crashed))
     complaints.warn(*warnings_about_twins(files.twins, running))
-    complaints.warn(*_warnings_about_true_voters(selected, search, crashed))
+    complaints.warn(*_doubts_about_true_voters(selected, search, crashed))
     complaints.warn(*_warnings_about_fields(selected, models, schema, request))
     if classes or request.options:
-        complaints.warn(*_warnings_about_extracted(reading, sum(model.unread for model in models)))
+        complaints.warn(*_doubts_about_extracted(reading, models))
     return _with_findings(reading, selected, models, search, complaints)
 
 
@@ -220,10 +221,11 @@ def _with_origin(
         is_guess=selected.is_guess,
     )
     truth = reading.truth
-    if truth is None or not selected.is_files:
+    is_beside = truth and truth.match and truth.match.source is LabelSource.OUTPUTS
+    if truth is None or not (selected.is_files or is_beside):
         return reading
     # The printed schemas must find the true labels again, without a guess.
-    is_beside = any(truth.path == model.path for model in chosen)
+    is_beside = is_beside or any(truth.path == model.path for model in chosen)
     labels = None if is_beside else files.place_of(truth.path)
     column = path_of(truth.column) if is_beside or schema.truth else None
     schemas = tuple(
@@ -277,8 +279,11 @@ def _warnings_about_fields(
             )
 
 
-def _warnings_about_extracted(reading: LoadedAnswers, unread: int) -> Iterator[str]:
-    """Yield a warning if ``unread`` texts lack the wanted part, and so may be all of a class."""
+def _doubts_about_extracted(
+    reading: LoadedAnswers, models: Sequence[ModelAnswers]
+) -> Iterator[Doubt]:
+    """Doubt that texts without the wanted part are no answers, if they may be all of a class."""
+    unread = sum(model.unread for model in models)
     if unread < 2 or not reading.has_classes:
         return
     classes, (_, labels) = reading.answers.classes, some_votes(reading.answers.votes)
@@ -286,16 +291,18 @@ def _warnings_about_extracted(reading: LoadedAnswers, unread: int) -> Iterator[s
     silent = [name for number, name in enumerate(classes) if number not in voted]
     # With few unread texts, or several classes without a vote, a class is simply rare.
     if len(silent) == 1 and 4 * unread * len(classes) >= len(labels):
-        yield (
+        yield Doubt(
             f"{unread:,} texts lack the part that is extracted, and no vote is for {silent[0]!r}; "
-            f"if they mean that class, change {setting('extract')} or {setting('json_field')}"
+            f"if they mean that class, change {setting('extract')} or {setting('json_field')}, "
+            "and otherwise leave it out of the possible answers",
+            topic=topic_for(sum(model.unread > 0 for model in models), len(models)),
         )
 
 
-def _warnings_about_true_voters(
+def _doubts_about_true_voters(
     selected: Found, search: TruthSearch, crashed: set[str]
 ) -> Iterator[str]:
-    """Yield a warning for each voter that is called like true labels, unless the user names it."""
+    """Doubt each voter that is called like true labels, unless the user names it."""
     request, models = search.request, search.models
     suspects = [one for one in models if has_word_for_truth(one.name)]
     if len(suspects) == len(models):  # The word belongs to the task, as in true_or_false_gpt.
@@ -308,18 +315,24 @@ def _warnings_about_true_voters(
         if not named.isdisjoint((model.name, field, path_of(field))):
             continue
         if field in selected.used or (model.path is None and not search.schema.model):
-            yield votes_as_a_model(field, setting("truth", field))
+            topic = Topic.GUESS if selected.schemas or search.schema.role else Topic.ANSWERS
+            yield votes_as_a_model(
+                field, setting("truth", field), topic, Schema(truth=path_of(field))
+            )
         elif model.path is not None and len(selected.files.models) > 1:
             in_call = as_argument(Schema(labels=selected.files.place_of(model.path)))
             remedy = spell_either(command=setting("labels", str(model.path)), call=in_call)
-            yield votes_as_a_model(model.name, remedy)
+            yield votes_as_a_model(model.name, remedy, Topic.GUESS)
         else:
-            yield votes_as_a_model(model.name, "a column of their own")
+            yield votes_as_a_model(model.name, "a column of their own", Topic.GUESS)
 
 
-def votes_as_a_model(name: str, remedy: str) -> str:
-    """Return the warning about a voter that may have the true labels."""
-    return f"{name} votes as a model; if it has the true labels, say so with {remedy}"
+def votes_as_a_model(name: str, remedy: str, topic: Topic, keys: Schema | None = None) -> Doubt:
+    """Return the doubt about a voter that may have the true labels; ``keys`` would say so."""
+    doubt = f"{name} votes as a model; if it has the true labels, say so with {remedy}"
+    if topic is Topic.ANSWERS:
+        doubt += f", and otherwise list all models with {setting('answer')}"
+    return Doubt(doubt, [Rival(f"if {name} has the true labels", keys=keys)] if keys else [], topic)
 
 
 def no_vote_for(columns: Sequence[str]) -> str:
@@ -426,8 +439,10 @@ def _with_usual_numbers(
         return axis
     complaints.warn(
         *(
-            f"{model.title} numbers its rows in another way than most models; they are matched "
-            f"by position, unless you use {setting('sample', first)}"
+            Doubt(
+                f"{model.title} numbers its rows in another way than most models",
+                [Rival(f"if {first} names the samples", keys=Schema(sample=(path_of(first),)))],
+            )
             for model in others
         )
     )

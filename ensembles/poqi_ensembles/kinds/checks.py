@@ -4,7 +4,7 @@ The answers of a model with another order match the true labels, or those of the
 by chance.
 """
 
-from collections.abc import Collection, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from itertools import product
 from statistics import median_low
 from typing import TypeVar
@@ -17,8 +17,10 @@ from poqi_ensembles.formats.cells import is_number_or_missing
 from poqi_ensembles.formats.coded import Coded, Indices
 from poqi_ensembles.formats.table import Table
 from poqi_ensembles.reading.answers import ModelAnswers, most
+from poqi_ensembles.reading.doubts import Doubt, Topic
 from poqi_runner.errors import setting
 from poqi_runner.votes import NodeAnswers, SparseVotes, check_table
+from poqi_runner.voting.tally import VoteTally, excerpt_of, votes_of_models
 
 SIGNIFICANT = 3.0
 """The threshold that decides whether arrays agree too well for chance, as outputs of models do.
@@ -42,16 +44,10 @@ The examined samples are spread evenly over the data set.
 _LEAST_KAPPA = 0.05
 """Kappa up to which votes do not count as agreeing, however many they are."""
 
-_GOOD_KAPPA = 0.2
-"""Kappa from which models agree so well that their vote should be better than chance."""
-
-_LEAST_LABELLED = 30
-"""Number of samples with a true label from which the vote is compared with chance."""
-
 _LEAST_MIX_UPS = 5
 """Minimum number of confusions between two classes before they count as swapped."""
 
-_LUCK = 2.33
+LUCK = 2.33
 """Lead over chance, in standard deviations, that one shuffle in a hundred has."""
 
 _ODDS = 200.0
@@ -60,7 +56,7 @@ _ODDS = 200.0
 _LEAST_OTHERS = 10
 """Number of true labels beside the most frequent class from which their frequencies count."""
 
-_GAIN = 0.01
+LEAST_GAIN = 0.01
 """Limit that decides whether to warn that a network's classes look permuted.
 
 The warning is given if reordering the classes would raise the network's accuracy by at least this
@@ -131,8 +127,8 @@ def warnings_about_accuracy(
         answers, true = answers[:, true >= 0], true[true >= 0]
     found: dict[str, list[str]] = {}
     for name, given in zip(names, answers, strict=True):
-        exchanged, gain = _exchanged(given, true, classes)
-        if gain >= max(_GAIN * len(true), 1):
+        exchanged, gain = find_exchanged(given, true, classes)
+        if gain >= max(LEAST_GAIN * len(true), 1):
             called = class_names if len(class_names) >= classes else range(classes)
             labels = label_names or called
             pairs = [
@@ -140,43 +136,20 @@ def warnings_about_accuracy(
             ]
             fault = f"its classes look permuted: in its outputs {', '.join(pairs)}"
         elif _is_right_by_chance(given, true, classes):
-            fault = "right no more often than by chance; do outputs and labels have the same order?"
+            fault = "right no more often than by chance"
         else:
             continue
         found.setdefault(fault, []).append(name)
     return tuple(f"{', '.join(named)}: {fault}" for fault, named in found.items())
 
 
-def warnings_about_vote(
-    votes: Indices | SparseVotes, true: Indices, classes: int, *, models_are_named: bool = False
-) -> tuple[str, ...]:
-    """Warn if the models agree well, but their most frequent answer is right only by chance.
-
-    If other warnings have named models, one is added only where their test would miss the vote.
-    """
-    sample, label = some_votes(votes)
-    true = true[:: _step_for(len(true))]
-    is_labelled = true[sample] >= 0
-    sample, label = sample[is_labelled], label[is_labelled].astype(np.int64)
-    answered = np.unique(sample)
-    if len(answered) < _LEAST_LABELLED or kappa(sample, label) < _GOOD_KAPPA:
-        return ()
-    pairs, counts = np.unique(sample + SOME_SAMPLES * label, return_counts=True)
-    labels, samples = np.divmod(pairs[np.argsort(counts, kind="stable")], SOME_SAMPLES)
-    winners = np.zeros(len(true), np.int64)
-    winners[samples] = labels  # The most frequent label is written last.
-    winners, true = winners[answered], true[answered]
-    right = int(np.count_nonzero(winners == true))
-    expected, deviation = chance_of(winners, true, classes)
-    # With few samples, luck could even explain a vote that mends a third of chance's mistakes.
-    if right - expected >= min(_LUCK * deviation, (len(true) - expected) / 3):
-        return ()
-    if models_are_named and warnings_about_accuracy(["vote"], winners[np.newaxis], true, classes):
-        return ()
-    return (
-        f"the models agree well, but their most frequent answer is right in only {right:,} of "
-        f"{len(true):,} compared samples, and chance gives about {expected:,.0f}; the true labels "
-        "may be those of other samples, or in another order",
+def holds_without_any_voter(holds: Callable[[SparseVotes], bool], votes: SparseVotes) -> bool:
+    """Return whether something holds of the votes, and no single voter is the cause of it."""
+    voters = np.argsort(-votes_of_models(votes), kind="stable")[:_MOST_MODELS]
+    rests = (votes.model != voter for voter in voters.tolist() if len(voters) > 2)
+    return holds(votes) and all(
+        holds(SparseVotes(votes.sample[rest], votes.model[rest], votes.label[rest], votes.shape))
+        for rest in rests
     )
 
 
@@ -221,11 +194,11 @@ def _is_right_by_chance(given: Indices, true: Indices, classes: int) -> bool:
     if len(true) < _MANY:  # With few samples, a good network can be wrong by bad luck.
         return lead < -2 * deviation
     # One shuffle in six leads by a deviation.  More counts as luck only if it mends few mistakes.
-    is_slight = lead < _LUCK * deviation and 10 * lead < len(true) - expected
+    is_slight = lead < LUCK * deviation and 10 * lead < len(true) - expected
     return classes > 1 and (lead <= deviation or is_slight)
 
 
-def _exchanged(
+def find_exchanged(
     given: NDArray[np.int64], true: NDArray[np.int64], classes: int
 ) -> tuple[list[tuple[int, int]], int]:
     """Find output classes of a network that consistently correspond to a different true label.
@@ -328,23 +301,25 @@ def warnings_about_authors(authors: Mapping[str, list[str]]) -> Iterator[str]:
             )
 
 
-def warnings_about_numbers(answers: NodeAnswers) -> tuple[str, ...]:
-    """Warn if the classes are many numbers, and most samples have no class with enough votes."""
+def doubt_about_numbers(answers: NodeAnswers) -> Doubt | None:
+    """Doubt classes that are many numbers, if most samples have no class with enough votes."""
     if len(answers.nodes) == 1 or not all(is_number_or_missing(str(n)) for n in answers.classes):
-        return ()
-    sample, label = some_votes(answers.votes)
-    if len(np.unique(label)) < _MANY:
-        return ()
-    pairs, counts = np.unique(sample + SOME_SAMPLES * label, return_counts=True)
-    cast, leading = np.bincount(sample), np.zeros(sample.max() + 1, np.int64)
-    np.maximum.at(leading, pairs % SOME_SAMPLES, counts)
-    is_open = (leading < 2) | (3 * leading < cast)
-    if not most(is_open[cast > 1].tolist()):
-        return ()
-    return (
-        f"the answers count as {len(np.unique(label)):,} classes or more, and in most samples few "
-        f"are equal; to agree on the median of these numbers, use {setting('kind', 'numbers')}",
+        return None
+    if not holds_without_any_voter(_are_scattered, excerpt_of(answers.votes, 10 * SOME_SAMPLES)):
+        return None
+    return Doubt(
+        "the answers are many different numbers, and in most samples few are equal; to agree on "
+        f"their median, use {setting('kind', 'numbers')}, and if they are classes, "
+        f"{setting('kind', 'votes')}",
+        topic=Topic.ANSWERS,
     )
+
+
+def _are_scattered(votes: SparseVotes) -> bool:
+    if len(np.unique(votes.label)) < _MANY:
+        return False
+    tally = VoteTally(votes)
+    return most(((tally.most < 2) | (3 * tally.most < tally.cast))[tally.cast > 1].tolist())
 
 
 def _step_for(samples: int) -> int:

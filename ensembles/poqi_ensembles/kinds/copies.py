@@ -20,6 +20,9 @@ from poqi_ensembles.formats.cells import decimals
 from poqi_ensembles.kinds.numbers.kind import LoadedNumbers
 from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_ensembles.reading.answers import ModelAnswers
+from poqi_ensembles.reading.doubts import Doubt
+from poqi_ensembles.reading.names import called_true, has_answers, words_of
+from poqi_ensembles.reading.spelling import without_common_words
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
 from poqi_runner.votes import SparseVotes
@@ -37,6 +40,9 @@ It is higher than ``_FEWEST_ERRORS``, since there are more pairs than voters.
 
 _FEWEST_ERRORS = 5
 """Number of errors of the usual other voter from which it is not chance to make none."""
+
+_KEY = re.compile(r"\b(key|oracle|annotat\w+|solutions?|references?|human|expert|manual)\b")
+"""Pattern for further words in the name of a copy of the true labels."""
 
 _CHANCE = 0.01
 """Probability up to which it is not chance that some pair of voters never agrees."""
@@ -101,10 +107,14 @@ class Repetitions:
             return
         for model, count in islice(self._votes.true_voters(), _MOST_WARNINGS):
             if (name := self._names[model]) not in {*asked, *crashed}:
-                yield (
+                remark = (
                     f"{name}: it equals the true labels in all {count:,} samples, and votes as a "
                     f"model; if it has the true labels, {_how_to_exclude(name)}"
                 )
+                # One model can be perfect, but seldom one that is called like the answers.
+                own = without_common_words(self._names)[model]
+                is_called = has_answers(own) or called_true([own]) or _KEY.search(words_of(own))
+                yield Doubt(remark) if is_called else remark
         for model, other, count in islice(self._votes.opposites(), _MOST_WARNINGS):
             if (name := self._names[model]) not in asked:
                 yield (

@@ -7,6 +7,7 @@ from pathlib import Path
 
 from poqi_common.arguments import spell_either
 from poqi_common.words import first_of, inflected
+from poqi_ensembles.reading.doubts import about_labels
 from poqi_runner.errors import DataError, setting
 
 _NUMBER = re.compile(r"-?\d{1,20}(\.\d+)?")
@@ -56,16 +57,22 @@ def advise_on_marks(marks: Sequence[str]) -> str:
     )
 
 
-def warnings_about_marks(path: Path, marks: Sequence[str]) -> list[str]:
-    """Return a warning if there are ``marks``, which count as classes."""
+def doubts_about_marks(path: Path, marks: Sequence[str]) -> list[str]:
+    """Return a doubt if there are ``marks``, which count as classes."""
     if not marks:
         return []
     return [
-        f"{path} has the {inflected(len(marks), 'label', 'labels')} {first_of(marks, _SHOWN)}, "
-        f"which no model gives, so all models count as wrong there; {advise_on_marks(marks)}"
+        about_labels(
+            f"{path} has the {inflected(len(marks), 'label', 'labels')} {first_of(marks, _SHOWN)}, "
+            f"which no model gives, so all models count as wrong there; {advise_on_marks(marks)}"
+        )
     ]
 
 
-def warnings_about_unused_labels(errors: Iterable[DataError]) -> list[str]:
-    """Return a warning for guessed true labels that are passed over only for their marks."""
-    return [f"no true labels are used: {one}" for one in errors if type(one) is MarkedLabelsError]
+def doubts_about_unused_labels(errors: Iterable[DataError]) -> list[str]:
+    """Return a doubt for guessed true labels that are passed over only for their marks."""
+    return [
+        about_labels(f"no true labels are used: {one}")
+        for one in errors
+        if type(one) is MarkedLabelsError
+    ]

@@ -12,6 +12,7 @@ from poqi_common.words import counted
 from poqi_ensembles.formats.coded import Coded, Indices, first_rows, text_of
 from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_ensembles.reading.answers import most
+from poqi_ensembles.reading.doubts import Doubt
 from poqi_ensembles.reading.names import (
     is_step,
     names_classes_or_steps,
@@ -45,10 +46,12 @@ def warnings_about_repeated_names(reading: LoadedAnswers, *, of_groups: bool = F
         return []
     ((example, _),) = counts.most_common(1)
     return [
-        f"names repeat, such as {text_of(example)[:60]!r}: {counts.total():,} samples have only "
-        f"{counted(len(counts), 'different one')}; each row counts as an independent sample, so "
-        "intervals and p-values may be far too small; if the rows are copies, as in a padded "
-        "batch, keep one row for each name"
+        Doubt(
+            f"names repeat, such as {text_of(example)[:60]!r}: {counts.total():,} samples have "
+            f"only {counted(len(counts), 'different one')}; each row counts as an independent "
+            "sample, so intervals and p-values may be far too small; if the rows are copies, as "
+            "in a padded batch, keep one row for each name"
+        )
     ]
 
 

@@ -1,7 +1,4 @@
-"""Compare a guessed file of true labels with its rivals: the other files near the models.
-
-The guess stands, since labels that are chosen for their accuracy would flatter the models.
-"""
+"""Doubt a guessed file of true labels, if another file near the models has other ones."""
 
 import filecmp
 from collections.abc import Iterator, Sequence
@@ -18,30 +15,22 @@ from poqi_ensembles.formats.registry import READ, ending_of, stem_of, table_in
 from poqi_ensembles.kinds.checks import chance_of
 from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_ensembles.kinds.truth import Known, LabelNumbers, TrueLabels, TruthSearch, labels_in
+from poqi_ensembles.reading.doubts import about_labels
 from poqi_ensembles.reading.files import how_to_name_labels
 from poqi_ensembles.reading.folders import is_labels
-from poqi_ensembles.reading.names import mentions_labels, splits_in
+from poqi_ensembles.reading.names import splits_in
 from poqi_runner.errors import DataError
-
-_MOST_RIVALS = 100
-"""Maximum number of files that are read to find a better fit."""
-
-_BYTES_PER_LABEL = 2000
-"""Size for each sample from which a file of another name rather has the inputs, and is not read."""
-
-_CLEAR_LEAD = 5.0
-"""Lead over chance, in standard deviations, that shows labels to fit even weak models."""
 
 _SHOWN = 3
 
 
-def warnings_about_rivals(reading: LoadedAnswers, search: TruthSearch) -> Iterator[str]:
-    """Yield warnings if other files have different true labels, or fit the answers better."""
+def doubts_about_rivals(reading: LoadedAnswers, search: TruthSearch) -> Iterator[str]:
+    """Yield a doubt if other files have different true labels."""
     truth, request = reading.truth, search.request
     if truth is None or request.truth is not None or request.parts[0].labels is not None:
         return
     if not reading.has_classes:
-        yield from search.files.warnings_about_spare_labels()
+        yield from search.files.doubts_about_spare_labels()
         return
     models = [model.path for model in search.models if model.path is not None]
     if not models or truth.path in models:
@@ -58,35 +47,20 @@ def warnings_about_rivals(reading: LoadedAnswers, search: TruthSearch) -> Iterat
             f"they differ from {first_of([*map(_shown, differing)], _SHOWN)}, so the models may "
             "have other samples, or another order"
         )
-    others = _list_other_files(truth.path, folders, search)
-    better = _find_better(truth, others, search, known)
-    named = {*namesakes, better and better.path}
     if disputing := [
         _shown(path)
-        for path in others
-        if path not in named and _claims_the_truth(path, truth.path, search, known)
+        for path in _list_other_files(truth.path, folders, search)
+        if path not in namesakes and _claims_the_truth(path, truth.path, search, known)
         if _differs(path, truth.path, search, spelled)
     ]:
         doubts.append(f"there are other labels in {first_of(disputing, _SHOWN)}")
-    taken = f"the true labels are taken from {_shown(truth.path)}"
-    if better is not None:
-        lead = (
-            f"{_shown(better.path)} fits the answers better, with a median accuracy of "
-            f"{100 * _fit(better.values, known):.1f} % against "
-            f"{100 * _fit(truth.values, known):.1f} %"
-        )
-        if _is_chance(truth.values, known, _CLEAR_LEAD):
-            doubts.append(lead)
-        else:  # Whoever took the models' vote for the truth would measure nearly 100 %.
-            yield f"{taken}, but {lead}; that file may be the models' own vote"
     if doubts:
-        yield f"{taken}, but {'; and '.join(doubts)}; {how_to_name_labels()}"
+        taken = f"the true labels are taken from {_shown(truth.path)}"
+        yield about_labels(f"{taken}, but {'; and '.join(doubts)}; {how_to_name_labels()}")
 
 
 def _claims_the_truth(path: Path, guess: Path, search: TruthSearch, known: Known) -> bool:
-    """Return whether a file is called like the true labels, and may be about the same samples."""
-    if not is_labels(path):
-        return False
+    """Return whether a file of labels may be about the same samples."""
     labels, splits = _read(path, search, known), splits_in(stem_of(path))
     if splits and splits != splits_in(stem_of(guess)):  # Such as y_val beside y_test.
         return labels is not None and not _is_chance(labels.values, known)
@@ -131,25 +105,8 @@ def _decode(labels: TrueLabels, known: Known) -> LabelNumbers | NDArray[np.objec
     return np.array(labels.never_predicted, np.object_)[labels.values]
 
 
-def _find_better(
-    truth: TrueLabels, others: Sequence[Path], search: TruthSearch, known: Known
-) -> TrueLabels | None:
-    """Return the labels that fit best, if luck does not explain their lead over ``truth``."""
-    called = [path for path in others if mentions_labels(stem_of(path))]
-    # Any good predictions fit better than the truth, so other names count only against chance.
-    rest = sorted({*others} - {*called}) if others and _is_chance(truth.values, known) else []
-    for paths in called, rest:
-        rivals = (
-            _read(path, search, known) for path in paths[:_MOST_RIVALS] if not is_result(path)
-        )
-        better = (one for one in rivals if one is not None and _beats(one, truth, known))
-        if best := max(better, key=lambda one: _fit(one.values, known), default=None):
-            return best
-    return None
-
-
 def _list_other_files(guess: Path, folders: Sequence[Path], search: TruthSearch) -> list[Path]:
-    """Return the tables in ``folders`` that are neither a model nor the guess."""
+    """Return the files in ``folders`` that are called like true labels, but for the guess."""
     files = search.files
     models = (table.path for table in files.tables if table.place not in files.left_out)
     taken = {path.parent.resolve() / path.name for path in (guess, *models)}
@@ -160,36 +117,17 @@ def _list_other_files(guess: Path, folders: Sequence[Path], search: TruthSearch)
                 path
                 for path in sorted(folder.iterdir())
                 if ending_of(path) in READ and path not in taken and path.is_file()
-                if path.stat().st_size < _BYTES_PER_LABEL * search.total or is_labels(path)
+                if is_labels(path)
             )
     return found
 
 
-def _fit(labels: LabelNumbers, known: Known) -> float:
-    """Return the median accuracy, which a few liars cannot sway."""
-    return float(np.median(known.accuracy(labels)))
-
-
-def _is_chance(labels: LabelNumbers, known: Known, deviations: float = np.inf) -> bool:
-    """Return whether the usual model is nearer to chance than a fifth of the way to no mistake.
-
-    Its lead over chance must also be less than so many standard ``deviations``.
-    """
-    true, gains, leads = labels[known.compared], [], []
+def _is_chance(labels: LabelNumbers, known: Known) -> bool:
+    """Return whether the usual model is nearer to chance than a fifth of the way to no mistake."""
+    true, gains = labels[known.compared], []
     for given in known.answers:
         both = (given >= 0) & (true >= 0)
-        expected, deviation = chance_of(given[both], true[both], known.size)
+        expected, _ = chance_of(given[both], true[both], known.size)
         lead = (given == true)[both].sum() - expected
         gains.append(lead / max(both.sum() - expected, 1))
-        leads.append(lead / max(deviation, 1))
-    return bool(np.median(gains) < 0.2 and np.median(leads) < deviations)
-
-
-def _beats(rival: TrueLabels, truth: TrueLabels, known: Known) -> bool:
-    """Return whether the usual model sides with ``rival``, by two deviations of a sign test."""
-    if not is_labels(rival.path) and known.accuracy(rival.values).max() == 1:
-        return False  # These are a model's own answers.
-    ours, theirs = truth.values[known.compared], rival.values[known.compared]
-    is_disputed = (ours != theirs) & (ours >= 0) & (theirs >= 0)
-    wins, losses = ((is_disputed & (known.answers == one)).sum(axis=1) for one in (theirs, ours))
-    return bool(np.median(wins - losses - 2 * np.sqrt(wins + losses)) > 0)
+    return bool(np.median(gains) < 0.2)

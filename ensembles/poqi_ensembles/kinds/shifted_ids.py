@@ -1,4 +1,4 @@
-"""Warn if ``match`` counts the samples from 0, but the true labels seem to count from 1."""
+"""Doubt a ``match`` that counts the samples from 0, if the true labels seem to count from 1."""
 
 import warnings
 from collections.abc import Iterator
@@ -9,6 +9,7 @@ from poqi_ensembles.formats.table import Rows
 from poqi_ensembles.kinds.numbers.kind import LoadedNumbers
 from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_ensembles.kinds.truth import LabelNumbers, TruthSearch
+from poqi_ensembles.reading.doubts import about_labels
 from poqi_ensembles.reading.label_match import MatchedBy
 from poqi_runner.votes import SparseVotes
 
@@ -16,8 +17,8 @@ _CLEAR_LEAD = 2
 """Number of standard deviations above which counting from 1 fits clearly better."""
 
 
-def warnings_about_first_id(reading: LoadedAnswers, search: TruthSearch) -> Iterator[str]:
-    """Yield a warning if there is no id 0, and the labels fit the samples before their own."""
+def doubts_about_first_id(reading: LoadedAnswers, search: TruthSearch) -> Iterator[str]:
+    """Yield a doubt if there is no id 0, and the labels fit the samples before their own."""
     truth, match = reading.truth, reading.label_match
     if truth is None or match is None or not search.request.match_by or search.axis.names:
         return
@@ -27,8 +28,11 @@ def warnings_about_first_id(reading: LoadedAnswers, search: TruthSearch) -> Iter
     leads = np.nan_to_num(np.subtract(*(_measure_fit(reading, true, start) for start in (0, 1))))
     if leads.sum() > _CLEAR_LEAD * np.linalg.norm(leads):
         yield (
-            f"the ids in {truth.path} are counted from 0, but there is no id 0, and the models fit "
-            "clearly better if they count from 1; if they do, subtract 1 from each id"
+            about_labels(
+                f"the ids in {truth.path} are counted from 0, but there is no id 0, and the "
+                "models fit clearly better if they count from 1; if they do, subtract 1 from "
+                "each id"
+            )
         )
 
 

@@ -23,7 +23,7 @@ from poqi_ensembles.formats.coded import text_of
 from poqi_ensembles.formats.header import is_unnamed
 from poqi_ensembles.formats.numpy import table_of_arrays
 from poqi_ensembles.formats.table import Column, Table, column_of_text
-from poqi_ensembles.kinds.checks import SAME_LABELS, compared_samples
+from poqi_ensembles.kinds.checks import SAME_LABELS, SIGNIFICANT, compared_samples
 from poqi_ensembles.kinds.match_key import (
     advise_on_match,
     check_repeated_ids,
@@ -33,20 +33,21 @@ from poqi_ensembles.kinds.match_key import (
 from poqi_ensembles.kinds.missing_marks import (
     MarkedLabelsError,
     advise_on_marks,
+    doubts_about_marks,
+    doubts_about_unused_labels,
     find_marks,
-    warnings_about_marks,
-    warnings_about_unused_labels,
 )
 from poqi_ensembles.kinds.output_samples import OutputSamples, RowMatch
+from poqi_ensembles.kinds.truth_doubts import doubts_about_unmatched_ids
 from poqi_ensembles.kinds.truth_rows import (
     are_shuffled_numbers,
     count_unmet_rows,
     match_given_rows,
     ways_to_match_rows,
 )
-from poqi_ensembles.kinds.truth_warnings import warnings_about_unmatched_ids
 from poqi_ensembles.reading.align import SampleAxis, column_beside
 from poqi_ensembles.reading.answers import ModelAnswers
+from poqi_ensembles.reading.doubts import Doubt, about_labels
 from poqi_ensembles.reading.files import GivenFiles, how_to_name_labels, no_true_column
 from poqi_ensembles.reading.label_match import LabelMatch, LabelSource, MatchedBy
 from poqi_ensembles.reading.names import (
@@ -318,7 +319,7 @@ def _given_labels(given: Sequence[object], search: TruthSearch, known: Known) ->
     cells = np.where(np.isin(cells, search.schema.missing), "", cells)
     if numbers := _given_numbers(cells.tolist(), known):
         meaning, values = numbers
-        search.files.warnings += warnings_about_marks(path, known.find_marks(cells))
+        search.files.warnings += doubts_about_marks(path, known.find_marks(cells))
         labels = TrueLabels(path, np.where(rows < 0, ABSTAINS, values[rows]), meaning=meaning)
     else:
         table = Table(path, (Column("truth", column_of_text(texts)),))
@@ -402,15 +403,12 @@ def _choose_one_hot_reading(
             errors.append(error)
     if not found:
         raise errors[0]
-    chosen = _better_way(found, known)
+    lead = _lead_of_numbers(found, known)
+    chosen = _AS_NUMBER if lead > 0 else _AS_SCORES
     search.files.warnings[:] = trials[chosen].files.warnings
-    if errors or not np.array_equal(found[_AS_SCORES].values, found[_AS_NUMBER].values):
-        (other,) = trials.keys() - {chosen}
-        search.files.warnings.append(
-            f"column k of the one-hot labels is read as {chosen}; reading it as {other} would "
-            "give other labels, and fit the models no better; to leave no doubt, give the class "
-            "of each sample"
-        )
+    if abs(lead) < SIGNIFICANT and (found[_AS_SCORES].values != found[_AS_NUMBER].values).any():
+        doubt = f"column k of the one-hot labels may be {_AS_SCORES}, or {_AS_NUMBER}"
+        search.files.warnings.append(about_labels(f"{doubt}; give the class of each sample"))
     return found[chosen]
 
 
@@ -419,15 +417,14 @@ def _are_reordered_numbers(classes: Sequence[str]) -> bool:
     return are_shuffled_numbers(classes, len(classes)) and 0 in map(int, classes)
 
 
-def _better_way(found: Mapping[str, TrueLabels], known: Known) -> str:
-    """Return the reading of one-hot rows that the models fit better; in a tie, as the scores."""
+def _lead_of_numbers(found: Mapping[str, TrueLabels], known: Known) -> float:
+    """Return the :func:`_lead` of one reading of one-hot rows over that as the scores."""
     if len(found) == 1:
-        return next(iter(found))
+        return np.inf if _AS_NUMBER in found else -np.inf
     read = known.votes.shape[1]
     numbers, columns = found[_AS_NUMBER].values[:read], found[_AS_SCORES].values[:read]
     differs = numbers != columns
-    lead = _lead(known.votes[:, differs], numbers[differs], columns[differs])
-    return _AS_NUMBER if lead > 0 else _AS_SCORES
+    return _lead(known.votes[:, differs], numbers[differs], columns[differs])
 
 
 def labels_in_column(
@@ -463,7 +460,7 @@ def labels_in_column(
     if not meanings:
         error = _unknown_label_error(source, cells, known)
         if is_doubtful and not {*coded.values} & {*known.classes}:
-            search.files.warnings += warnings_about_unused_labels([error])
+            search.files.warnings += doubts_about_unused_labels([error])
             return None
         raise error
     meaning, values = meanings[0]
@@ -476,10 +473,10 @@ def labels_in_column(
     ):
         return None
     search.files.warnings += [
-        f"{one.title} has other true labels than most files; {about_other_orders(search)}"
+        Doubt(f"{one.title} has other true labels than most files; {about_other_orders(search)}")
         for one in others
     ]
-    search.files.warnings += warnings_about_marks(source, known.find_marks(cells))
+    search.files.warnings += doubts_about_marks(source, known.find_marks(cells))
     return labels
 
 
@@ -554,11 +551,11 @@ def _choose_labels(
     may_lack = not is_by_position or way.allows_gaps or any(map(names_samples, table.scalars))
     if not may_lack:
         _check_gaps(table, best, written[best.column][way.rows], found[best], search)
-    search.files.warnings += warnings_about_marks(table.path, known.find_marks(cells))
+    search.files.warnings += doubts_about_marks(table.path, known.find_marks(cells))
     if told:
         check_repeated_ids(table, told, way, cells)
     elif is_by_position:
-        search.files.warnings += warnings_about_unmatched_ids(table, columns, outputs)
+        search.files.warnings += doubts_about_unmatched_ids(table, columns, outputs)
     # Consecutive ids may only count the rows of one side.
     is_reordered = not told and not way.keeps_order
     may_be_in_order = is_reordered and are_consecutive_in_any_order(outputs.list_names())

@@ -20,6 +20,7 @@ from poqi_ensembles.formats.coded import (
     text_of,
 )
 from poqi_ensembles.reading.answers import Complaints, ModelAnswers, most, usual
+from poqi_ensembles.reading.doubts import Doubt
 from poqi_ensembles.reading.spelling import are_consecutive_in_any_order, file_stem, same_samples
 from poqi_runner.errors import setting
 
@@ -154,10 +155,12 @@ def _respelled(
     alike = [text for text in own if text not in known and file_stem(text) in stems]
     if 2 * len(alike) > min(len(own), len(known)):
         complaints.warn(
-            f"{alike[0]!r} and {stems[file_stem(alike[0])]!r} count as different samples, and so "
-            f"{inflected(len(alike) - 1, 'does', 'do')} "
-            f"{counted(len(alike) - 1, 'more such pair')}; if they are the same, spell them alike, "
-            f"or choose their common part with {setting('extract')}"
+            Doubt(
+                f"{alike[0]!r} and {stems[file_stem(alike[0])]!r} count as different samples, and "
+                f"so {inflected(len(alike) - 1, 'does', 'do')} "
+                f"{counted(len(alike) - 1, 'more such pair')}; if they are the same, spell them "
+                f"alike, or choose their common part with {setting('extract')}"
+            )
         )
     return own
 

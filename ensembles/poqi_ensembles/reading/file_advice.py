@@ -19,6 +19,7 @@ from poqi_ensembles.formats.registry import (
 )
 from poqi_ensembles.formats.table import Table, TableOptions
 from poqi_ensembles.reading.answers import most, usual
+from poqi_ensembles.reading.doubts import Doubt
 from poqi_ensembles.reading.folders import is_labels, tables_in
 from poqi_ensembles.reading.names import ColumnRole, role_by_name
 from poqi_ensembles.reading.schema import Schema, as_argument
@@ -105,8 +106,8 @@ def _choose_pattern(matches: Mapping[tuple[str, ...], Sequence[Path]]) -> tuple[
     return next((one for one in others if not lacks_answers(one)), first)
 
 
-def warnings_about_folders(folders: Sequence[Path], read: Sequence[Table]) -> list[str]:
-    """Return a warning if several unread ``folders`` have far more samples than the tables."""
+def doubts_about_folders(folders: Sequence[Path], read: Sequence[Table]) -> list[str]:
+    """Return a doubt if several unread ``folders`` have far more samples than the tables."""
     contents = {folder: files for folder in folders if (files := tables_in(folder))}
     if len(contents) < 2:
         return []
@@ -122,8 +123,11 @@ def warnings_about_folders(folders: Sequence[Path], read: Sequence[Table]) -> li
     if len(paths := by_length.get(rows, [])) < 2:
         return []
     return [
-        f"the files that are read have {counted(samples, 'row')}, but {len(paths):,} folders that "
-        f"are left out have {rows:,}; if these are the models, use {spell_selection(paths)}"
+        Doubt(
+            f"the files that are read have {counted(samples, 'row')}, but {len(paths):,} folders "
+            f"that are left out have {rows:,}; if these are the models, use "
+            f"{spell_selection(paths)}"
+        )
     ]
 
 

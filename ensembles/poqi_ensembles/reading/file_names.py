@@ -8,6 +8,8 @@ from pathlib import Path
 import numpy as np
 
 from poqi_ensembles.formats.registry import READ, ending_of
+from poqi_ensembles.reading.doubts import Doubt, Topic
+from poqi_runner.errors import setting
 
 
 def files_named(source: object, *, are_masks: bool = False) -> tuple[Path, ...]:
@@ -24,12 +26,13 @@ def files_named(source: object, *, are_masks: bool = False) -> tuple[Path, ...]:
     return paths if are_paths else ()
 
 
-def warnings_about_names(source: object) -> list[str]:
-    """Warn of votes that are all named like tables, of which none exists."""
+def doubts_about_names(source: object) -> list[Doubt]:
+    """Doubt votes that are all named like tables, of which none exists."""
     entries = _entries(source)
     are_distinct = 0 < len(entries) == len({*entries})
     if are_distinct and all(ending_of(Path(one)) in READ for one in entries):
-        return [f"there is no file {entries[0]}, so these names are votes on one sample"]
+        doubt = f"there is no file {entries[0]}; if these are votes, use {setting('kind', 'votes')}"
+        return [Doubt(doubt, topic=Topic.ANSWERS)]
     return []
 
 

@@ -23,11 +23,12 @@ from poqi_ensembles.formats.registry import (
     table_in,
 )
 from poqi_ensembles.formats.table import Table, TableOptions
+from poqi_ensembles.reading.doubts import Doubt, about_labels, topic_for
 from poqi_ensembles.reading.fields import default_names
 from poqi_ensembles.reading.file_advice import (
     check_deeper,
+    doubts_about_folders,
     may_have_answers,
-    warnings_about_folders,
 )
 from poqi_ensembles.reading.folders import are_parts, is_labels, tables_in, visible_in_order
 from poqi_ensembles.reading.models import names_file
@@ -163,14 +164,16 @@ class GivenFiles:
         if not any(names_file(pattern, place) for pattern in self.unwanted):
             self.warnings.append(f"{place} is left out: {reason}")
 
-    def warnings_about_spare_labels(self) -> list[str]:
-        """Return a warning about the :attr:`spare_labels`, for answers that cannot judge them."""
+    def doubts_about_spare_labels(self) -> list[str]:
+        """Return a doubt about the :attr:`spare_labels`, for answers that cannot judge them."""
         if self.truth is None or not self.spare_labels:
             return []
         spare = list_files([str(self.root / place) for place in self.spare_labels])
         return [
-            f"the true labels are taken from {self.truth.path}, and not from {spare}; "
-            f"{how_to_name_labels()}"
+            about_labels(
+                f"the true labels are taken from {self.truth.path}, and not from {spare}; "
+                f"{how_to_name_labels()}"
+            )
         ]
 
 
@@ -258,8 +261,14 @@ def files_in(given: Sequence[Path], request: ReadRequest, progress: ReadProgress
         raise NoFilesError(f"no file in {found.root} is left for a model")
     found.warnings += admit_results(paths, request)
     _open(paths, request, found, progress)
-    sample_counts = settle_first_rows(found.models, schemas[0].dialect, found.warnings)
-    found.warnings += warnings_about_folders(_skipped_folders(inside, found), found.tables)
+    if doubtful := settle_first_rows(found.models, schemas[0].dialect):
+        doubt = (
+            f"the first row of {doubtful[0].path} counts from 0; if it names the columns, add "
+            f"{setting('header', 0)}, and if it is a sample, {setting('header', 'none')}"
+        )
+        found.warnings.append(Doubt(doubt, topic=topic_for(len(doubtful), len(found.tables))))
+    sample_counts = {table.rows for table in found.tables}
+    found.warnings += doubts_about_folders(_skipped_folders(inside, found), found.tables)
     found.open_named_truth(request, sample_counts)
     for path in labels:
         if true is None:

@@ -28,6 +28,9 @@ SCHEMA_FILE = "schema.toml"
 ROLES = ("box", "scores", "tags", "number", "answer")
 """Keys that say where the models' values are, and thereby of what kind they are."""
 
+OF_LABELS = frozenset({"match", "trust_labels"})
+"""Keys that say nothing about the answers, and so can be added to any schema."""
+
 KINDS = ("votes", "probabilities", "logits", "masks", "texts", "numbers", "multilabel", "boxes")
 
 KIND_OF_ROLE = {"tags": "multilabel", "number": "numbers"}
@@ -71,6 +74,7 @@ class SchemaKeys(TypedDict, total=False):
     encoding: str
     header: int | bool
     quotes: bool
+    trust_labels: bool
 
 
 GivenSchema: TypeAlias = str | PathLike[str] | Mapping[str, object]
@@ -108,6 +112,7 @@ class Schema(NamedTuple):
         quotes: False if quotation marks do not protect separators.
         json_field: the field with the answer, if each text has an object in JSON.
         match: how the rows of the true labels meet the samples: by this column, or ``position``.
+        trust_labels: True to take the true labels as they were read, however badly they fit.
     """
 
     files: Paths = ()
@@ -136,6 +141,7 @@ class Schema(NamedTuple):
     quotes: bool | None = None
     json_field: str | None = None
     match: str | None = None
+    trust_labels: bool | None = None
 
     @property
     def role(self) -> str:
@@ -209,8 +215,9 @@ def schemas_of(given: GivenSchema, where: str = "the schema") -> tuple[Schema, .
         raise DataError(f"{where} must have keys, such as answer, or a list '{_PART}' of such")
     common = {key: value for key, value in given.items() if key != _PART}
     schemas = tuple(_schema({**common, **part}, where) for part in parts)
-    if len({schema.match for schema in schemas}) > 1:
-        raise DataError(f"{where}: match is about the true labels; put it above the first part")
+    for key in OF_LABELS:
+        if len({getattr(schema, key) for schema in schemas}) > 1:
+            raise DataError(f"{where}: {key} is about the true labels; put it above the first part")
     return schemas
 
 
@@ -267,9 +274,9 @@ def _value(key: str, value: object) -> object:
             wanted = "the number of a row, or false" if key == "header" else "2 or more"
             raise ValueError(f"{key} must be {wanted}, not {value!r}")
         return int(word)
-    if key == "quotes":
+    if key in ("quotes", "trust_labels"):
         if word not in ("true", "false"):
-            raise ValueError(f"quotes must be true or false, not {value!r}")
+            raise ValueError(f"{key} must be true or false, not {value!r}")
         return word == "true"
     cells = value if isinstance(value, list | tuple) and default == () else [value]
     if not all(isinstance(cell, str | int | float | PathLike) for cell in cells):

@@ -118,18 +118,24 @@ def _known_end(name: str, known: Mapping[str, str]) -> str:
     return next((end for end in ends if end in known), "")
 
 
-def without_common_parts(names: Sequence[str]) -> tuple[str, ...]:
-    """Strip the common prefix and suffix from all names.
+def without_common_parts(names: Sequence[str], part: str = ".") -> tuple[str, ...]:
+    """Strip the common prefix and suffix from all names; ``part`` matches what is never split.
 
     For example, ``P(cat)`` and ``P(dog)`` become ``cat`` and ``dog``.
     """
     if len(names) < 2:
         return tuple(names)
-    least = min(map(len, names))
-    before = next((n for n in range(least) if len({name[n] for name in names}) > 1), least)
+    parts = [re.findall(part, name, re.S) for name in names]
+    least = min(map(len, parts))
+    before = next((n for n in range(least) if len({own[n] for own in parts}) > 1), least)
     rest = least - before
-    after = next((n for n in range(rest) if len({name[-1 - n] for name in names}) > 1), rest)
-    return tuple(name[before : len(name) - after] for name in names)
+    after = next((n for n in range(rest) if len({own[-1 - n] for own in parts}) > 1), rest)
+    return tuple("".join(own[before : len(own) - after]) for own in parts)
+
+
+def without_common_words(names: Sequence[str]) -> tuple[str, ...]:
+    """Strip only whole words, such as ``_pred`` from ``bert_pred`` and ``vit_pred``."""
+    return without_common_parts(names, r"[^\W_]+|.")
 
 
 def classes_of_labels(labels: Iterable[str], classes: Sequence[str]) -> dict[str, int] | None:

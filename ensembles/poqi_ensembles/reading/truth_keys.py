@@ -14,6 +14,7 @@ import numpy as np
 from poqi_common.words import counted, inflected
 from poqi_ensembles.formats.coded import Indices, text_of
 from poqi_ensembles.formats.table import cleaned
+from poqi_ensembles.reading.doubts import about_labels
 from poqi_ensembles.reading.spelling import same_samples, samples_in_common
 from poqi_runner.errors import DataError
 
@@ -102,12 +103,15 @@ def match_integers(
     if len(differing):
         lead = lead_of(differing, rows[differing])
         is_open = has_all and not keys.is_shared
-        if is_open and lead > 0:
-            warnings.append(_about_choice("their index", "position", len(differing), "worse"))
+        if is_open and lead > _CLEAR_LEAD:
             return rows
-        if is_open or is_key or lead > _CLEAR_LEAD:
-            fit = "better" if lead > 0 else "no better"
-            warnings.append(_about_choice("position", "their index", len(differing), fit))
+        if lead > _CLEAR_LEAD or ((is_open or is_key) and lead >= -_CLEAR_LEAD):
+            doubt = (
+                f"the true labels of {counted(len(differing), 'sample')} depend on whether they go "
+                "by position or by their index; give truth.to_numpy() to match by position, or "
+                "truth.to_dict() to match by index"
+            )
+            warnings.append(about_labels(doubt))
     # Unlike a list, a Series that has the names of all samples can have gaps.
     may_have_gaps = has_all and not _are_row_numbers(names) and not _are_row_numbers(keys.texts)
     return np.arange(samples.total) if may_have_gaps else None
@@ -131,14 +135,6 @@ def _has_conflict(keys: Sequence[str], labels: Sequence[str], rows: Indices) -> 
     return any(label_of.get(key, label) != label for key, label in zip(keys, labels, strict=True))
 
 
-def _about_choice(chosen: str, other: str, differing: int, fit: str) -> str:
-    return (
-        f"the true labels go by {chosen}; matching by {other} would change the labels of "
-        f"{counted(differing, 'sample')}, and fit the models {fit}; give truth.to_numpy() to match "
-        "by position, or truth.to_dict() to match by index"
-    )
-
-
 def match_keys(
     keys: TruthKeys,
     labels: Sequence[str],
@@ -160,7 +156,7 @@ def match_keys(
         are_numbers = _are_row_numbers(names)
         if are_numbers or len({*names}) < len(names) or not {*names} <= {*keys.texts}:
             if has_key_column or not are_numbers:
-                warnings += _warnings_about_order(keys.texts, names)
+                warnings += _doubts_about_order(keys.texts, names)
             return None
         sample_of = {name: name for name in names}
     else:
@@ -213,13 +209,15 @@ def _check_strangers(
         )
 
 
-def _warnings_about_order(index: Sequence[str], names: Sequence[str]) -> list[str]:
-    """Return a warning if an index that does not count still shows another order."""
+def _doubts_about_order(index: Sequence[str], names: Sequence[str]) -> list[str]:
+    """Return a doubt if an index that does not count still shows another order."""
     sample_of = _find_samples([*dict.fromkeys(index)], names)
     for key, name in zip(index, names, strict=False):
         if sample_of.get(key, name) != name:
             return [
-                f"the true labels go by position, so the sample {name!r} gets the true label that "
-                f"has the index {key!r}; {MATCH_BY_INDEX}"
+                about_labels(
+                    f"the true labels go by position, so the sample {name!r} gets the true label "
+                    f"that has the index {key!r}; {MATCH_BY_INDEX}"
+                )
             ]
     return []

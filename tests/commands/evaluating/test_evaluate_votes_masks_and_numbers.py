@@ -1,6 +1,7 @@
 """Tests of ``poqi evaluate`` with files of votes, masks and numbers."""
 
 import csv
+import re
 from pathlib import Path
 
 import numpy as np
@@ -53,7 +54,12 @@ def test_votes_in_a_table_are_evaluated_as_outputs_are(
 def test_a_column_that_can_name_the_samples_does(
     votes: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    votes.write_text(VOTES.replace("question", "frage").replace(",,", ",x,"), encoding="utf-8")
+    votes.write_text(
+        VOTES.replace("question", "frage")
+        .replace(",,", ",x,")
+        .replace("The answer is Paris.", "y"),
+        encoding="utf-8",
+    )
     command = ["evaluate", "--profile", "hardened", "--outputs", str(votes)]
     for option in ([], ["--models-in", "columns"], ["--index-col", "frage"]):
         assert main([*command, *option]) == 0
@@ -119,7 +125,10 @@ def test_free_texts_are_read_and_the_table_says_how_sure_each_answer_is(
 
 @pytest.mark.slow
 def test_what_liars_can_do_to_votes(votes: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    assert main(["certify", "-f", "1", "--outputs", str(votes), "--profile", "hardened"]) == 0
+    command = ["certify", "-f", "1", "--outputs", str(votes), "--profile", "hardened"]
+    assert main(command) == 2
+    assert "counts as an answer of its own" in capsys.readouterr().err
+    assert main([*command, "--kind", "texts"]) == 0
     assert "PoQI, hardened" in capsys.readouterr().out
 
 
@@ -160,8 +169,8 @@ def test_masks_and_numbers_have_a_file_each(
         np.save(f"masks/{name}.npy", np.eye(3)[np.stack([mask] * 2)])
     assert main(["evaluate", "--outputs", "masks"]) == 2
     assert "if these are masks, use --kind masks" in capsys.readouterr().err
-    assert main(["evaluate", "--outputs", "numbers"]) == 0
-    assert "to agree on the numbers themselves, use --kind numbers" in capsys.readouterr().err
+    assert main(["evaluate", "--outputs", "numbers"]) == 2
+    assert "--kind numbers if they are plain numbers" in capsys.readouterr().err
 
 
 @pytest.mark.slow
@@ -176,7 +185,10 @@ def test_questions_that_are_asked_again_are_no_model(
     votes.write_text("\n".join([header, *rows]), encoding="utf-8")
     assert main(["evaluate", "--outputs", str(votes), "--profile", "hardened"]) == 2
     assert 'kind = "texts"' in capsys.readouterr().err
-    assert main(["evaluate", "--outputs", str(votes), "--kind", "texts"]) == 0
+    assert main(["evaluate", "--outputs", str(votes), "--kind", "texts"]) == 2
+    offer = re.search(r"^# as guessed.*?\n\n", capsys.readouterr().err, re.M | re.S)
+    votes.with_name("schema.toml").write_text(offer[0], encoding="utf-8")
+    assert main(["evaluate", "--outputs", str(votes)]) == 0
     assert "30 samples of 2 classes, 3 nodes" in capsys.readouterr().out
 
 

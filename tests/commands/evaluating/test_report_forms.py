@@ -21,6 +21,7 @@ import pytest
 
 from poqi.main import main
 from tests.commands.command_line.test_width import WIDTH, too_wide
+from tests.ensembles.helpers.read_files import doubt_of
 
 SAMPLES = 24
 LONG = "an_ensemble_member_with_a_name_that_says_everything_about_its_training_" * 2
@@ -255,7 +256,6 @@ def save_digits(labels_of) -> None:
     [
         (lambda digits: digits, "", "1"),
         (lambda digits: digits + 1, "1 to 10 are taken as the classes 0 to 9", "2"),
-        (lambda digits: np.where(digits, digits, 10), "1 to 10 are taken as the classes", "1"),
         (lambda digits: np.array([*"abcdefghij"])[digits], "order, are the classes 0 to 9", "1"),
     ],
 )
@@ -266,7 +266,6 @@ def test_renumbered_labels_are_reported(command, labels_of, said, label_of_1, po
     assert said in text.partition("accuracy in %")[0], "evaluate says it before its figures"
     assert said in page
     assert ("Renumbered" in page) == bool(said)
-    assert ("as in SVHN" in warnings) == (labels_of(np.arange(1))[0] == 10)
     assert re.findall(r"(\S+): its classes look permuted", warnings) == ["swapper"]
     assert f"class 0 is label {label_of_1}," in warnings
 
@@ -290,16 +289,15 @@ def test_one_accuracy_is_one_figure_and_only_a_guarantee_is_rounded_down(poqi) -
     )
 
 
-@pytest.mark.parametrize(("right_as_in_svhn", "is_warned"), [(20, False), (21, True)])
+@pytest.mark.parametrize(("right_as_in_svhn", "stops"), [(100, False), (101, True)])
 def test_svhn_is_suspected_if_it_makes_over_twice_as_many_answers_right(
-    right_as_in_svhn: int, is_warned: bool, poqi
+    right_as_in_svhn: int, stops: bool
 ) -> None:
-    digits = np.arange(10 + right_as_in_svhn) % 10
-    said = np.where(np.arange(len(digits)) < 10, digits, (digits + 1) % 10)
+    digits = np.arange(50 + right_as_in_svhn) % 10
+    said = np.where(np.arange(len(digits)) < 50, digits, (digits + 1) % 10)
     np.save("scores.npy", np.tile(0.9 * np.eye(10)[said] + 0.01, (3, 1, 1)))
     np.save("labels.npy", digits + 1)
-    warnings = poqi("evaluate --outputs scores.npy --labels labels.npy --profile hardened")[1]
-    assert ("label 10 means class 0, as in SVHN" in flat(warnings)) == is_warned
+    assert ("as in SVHN" in doubt_of("scores.npy", "--labels", "labels.npy")) == stops
 
 
 @pytest.mark.slow

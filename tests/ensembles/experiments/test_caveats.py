@@ -49,12 +49,17 @@ def write_votes(folder, layout, names):
     ("layout", "options"),
     [("wide", {}), ("wide", {"index_col": "image"}), ("files", {"samples": 12}), ("long", {})],
 )
-def test_samples_whose_names_repeat_get_a_warning(layout, options, rows, warned, tmp_path):
+def test_samples_whose_names_repeat_stop_a_guess(layout, options, rows, warned, tmp_path):
     names = [f"{number // rows}.png" for number in range(30)]
-    text = warned(write_votes(tmp_path / "votes", layout, names), liars=0, **options)
+    votes = write_votes(tmp_path / "votes", layout, names)
+    if rows == 1:
+        assert "names repeat" not in warned(votes, liars=0, **options)
+        return
     samples = options.get("samples", 30)
-    assert ("names repeat" in text) == (rows > 1)
-    assert (f"{samples} samples have only {samples // rows} different" in text) == (rows > 1)
+    with pytest.raises(
+        ValueError, match=f"{samples} samples have only {samples // rows} different"
+    ):
+        warned(votes, liars=0, **options)
 
 
 @pytest.mark.slow

@@ -11,7 +11,7 @@ import pytest
 import poqi
 from tests.ensembles.helpers.bystanders import BYSTANDERS, Outcome, draw, judge
 from tests.ensembles.helpers.label_layouts import MODELS
-from tests.ensembles.helpers.read_files import offered_for, vote_on
+from tests.ensembles.helpers.read_files import as_guessed, offered_for, offers_in, vote_on
 from tests.soaking import seed_range
 
 ROWS = np.arange(120)
@@ -55,7 +55,8 @@ def test_a_bystander_changes_no_figure(bystander, tmp_path):
         if outcome not in (Outcome.RIGHT, Outcome.ASKED):
             without, _ = judge(drawn, tmp_path / f"{seed} without", has_bystander=False)
             assert without is not Outcome.RIGHT, (outcome, drawn, said)
-    assert seen[Outcome.RIGHT] > 0.8 * seen.total()
+    # Outdated copies of the true labels may be answers, so they are asked about.
+    assert seen[Outcome.RIGHT] + (bystander == "copy") * seen[Outcome.ASKED] > 0.8 * seen.total()
 
 
 @pytest.mark.slow
@@ -127,7 +128,7 @@ def test_beside_a_column_for_each_model_such_a_name_votes_only_if_it_agrees(name
 @pytest.mark.parametrize("make", [make_tables, make_crowd])
 def test_a_fold_is_no_number_of_a_model(make):
     answers = make(lambda model: {"fold": (ROWS + model) % 5, "height": ROWS + model / 4})
-    assert np.asarray(vote_on(answers, kind="numbers").predictions)[:, 1].tolist() == [
+    assert np.asarray(as_guessed(answers, kind="numbers").predictions)[:, 1].tolist() == [
         1 + model / 4 for model in range(4)
     ]
 
@@ -147,9 +148,9 @@ def test_outdated_copies_of_the_named_column_do_not_vote(outdated, gold, tmp_pat
     tables = make_tables(
         lambda model: {"label": old if model < outdated else TRUE, "pred": votes_of(model)}
     )
-    votes, said = evaluate(tables, tmp_path, **gold)
-    assert votes == VOTES
-    assert "does not vote" in said
+    with pytest.raises(ValueError, match="own label differs between them") as question:
+        evaluate(tables, tmp_path, **gold)
+    assert next(iter(offers_in(question.value).values()))["answer"] == "pred"
 
 
 @pytest.mark.slow

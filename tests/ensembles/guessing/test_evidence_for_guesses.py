@@ -11,7 +11,7 @@ import pandas as pd
 import pytest
 
 import poqi
-from tests.ensembles.helpers.read_files import offered_for, vote_and_warnings, vote_on
+from tests.ensembles.helpers.read_files import doubt_about, offered_for, vote_on
 
 RANDOM = np.random.default_rng(0)
 MODELS = ("ann", "bob", "eve", "joe")
@@ -195,14 +195,13 @@ def test_a_key_that_differs_between_models_does_not_split_samples(
 
 
 @pytest.mark.slow
-def test_a_few_split_samples_are_warned_of_unless_the_key_is_an_id(tmp_path: Path) -> None:
+def test_a_few_split_samples_are_doubted_unless_the_key_is_an_id(tmp_path: Path) -> None:
     for key in "tweet", "id":
         for number, name in enumerate(MODELS[:3]):
             names = [*IDS[:-1], "caf\u00e9" if number else "cafe"]
             table = pd.DataFrame({key: names, "prediction": PETS[VOTES[number]]})
             table.to_csv(tmp_path / f"{name}.csv", index=False)
-        _, warnings = vote_and_warnings(tmp_path)
-        assert any("41 samples in place of 40" in one for one in warnings) == (key == "tweet")
+        assert ("41 samples in place of 40" in doubt_about(tmp_path)) == (key == "tweet")
 
 
 @pytest.mark.parametrize("write", [list, str, lambda row: "|".join(map(str, row))])

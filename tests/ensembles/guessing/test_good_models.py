@@ -8,7 +8,13 @@ import pytest
 
 import poqi
 from tests.ensembles.helpers.label_layouts import MODELS
-from tests.ensembles.helpers.read_files import offered_for, vote_and_warnings
+from tests.ensembles.helpers.read_files import (
+    as_guessed,
+    doubt_about,
+    offered_for,
+    offers_in,
+    vote_and_warnings,
+)
 from tests.soaking import seed_range
 
 ROWS = np.arange(200)
@@ -51,9 +57,14 @@ def test_the_named_column_is_offered_before_a_second_prediction(name, imperfect,
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["pred_no_tta", "predicted_breed"])
-def test_only_a_variant_gets_a_warning_beside_a_column_that_all_share(name, tmp_path):
-    _, said = evaluate(with_second_prediction(name, 0), tmp_path)
-    assert ["the same label" in one for one in said] == [True] * (name == "pred_no_tta")
+def test_only_a_variant_is_doubted_beside_a_column_that_all_share(name, tmp_path):
+    tables = with_second_prediction(name, 0)
+    if name == "pred_no_tta":
+        with pytest.raises(ValueError, match="the same label") as question:
+            evaluate(tables, tmp_path)
+        assert next(iter(offers_in(question.value).values()))["answer"] == "label"
+    else:
+        assert evaluate(tables, tmp_path)[1] == []
 
 
 @pytest.mark.slow
@@ -82,15 +93,15 @@ def draw_judges(seed, samples, classes):
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("samples", "classes"), [(12, 2), (100, 2), (100, 4)])
-def test_a_judge_called_reward_votes_or_is_named_in_a_warning(samples, classes, tmp_path):
+def test_a_judge_called_reward_votes_or_is_offered(samples, classes, tmp_path):
     seeds, voted = seed_range(ci=12, soak=300), 0
     for seed in seeds:
         table = draw_judges(seed, samples, classes)
         table.to_csv(tmp_path / "votes.csv", index=False)
-        vote, said = vote_and_warnings(tmp_path / "votes.csv")
+        vote, doubt = as_guessed(tmp_path / "votes.csv"), doubt_about(tmp_path / "votes.csv")
         voted += len(vote.predictions) == 4
         if len(vote.predictions) < 4 and table["reward"].nunique() > 1:
-            assert "reward does not vote" in " ".join(said), seed
+            assert "reward" in offers_in(doubt)["if reward votes"]["answer"], seed
     assert voted > (0.6 if samples > 50 else 0.2) * len(seeds)
 
 
@@ -108,9 +119,8 @@ def test_a_judge_called_reward_votes_or_is_named_in_a_warning(samples, classes, 
 def test_a_column_that_does_not_vote_is_named_only_if_it_could(name, cells, is_doubtful, tmp_path):
     votes = {model: TRUE % 2 ^ (n == ROWS % 10) for n, model in enumerate(MODELS)}
     pd.DataFrame(votes | {name: cells}).to_csv(tmp_path / "votes.csv", index=False)
-    vote, said = vote_and_warnings(tmp_path / "votes.csv")
-    assert len(vote.predictions) == 4
-    assert [f"{name} does not vote" in one for one in said] == [True] * is_doubtful
+    assert len(as_guessed(tmp_path / "votes.csv").predictions) == 4
+    assert (f"{name} would not vote" in doubt_about(tmp_path / "votes.csv")) == is_doubtful
 
 
 @pytest.mark.slow

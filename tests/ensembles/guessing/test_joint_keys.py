@@ -7,7 +7,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from tests.ensembles.helpers.read_files import offered_for, vote_on
+from tests.ensembles.helpers.read_files import as_guessed, offered_for, vote_on
 from tests.soaking import seed_range
 
 
@@ -62,7 +62,7 @@ def test_visits_in_another_order_are_matched_though_the_patients_are_in_step(tmp
         own = rows.sample(frac=1, random_state=seed).sort_values("patient", kind="stable")
         own.iloc[0, 1] = "d" if seed else own.iloc[0, 1]
         own.to_csv(tmp_path / f"{model}.csv", index=False)
-    result = vote_on(tmp_path)
+    result = as_guessed(tmp_path)
     assert (result.support == 3).sum() >= 57
 
 

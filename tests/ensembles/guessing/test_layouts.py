@@ -368,7 +368,7 @@ def test_an_option_says_where_the_models_are(write: Writer, where: str, tmp_path
     ("write", "options", "nodes"),
     [
         (an_odd_column_beside_the_models, {"truth": "species"}, 3),
-        (thousands_of_trees, {"decimal": ","}, 1),
+        (thousands_of_trees, {"decimal": ",", "kind": "logits"}, 1),
     ],
 )
 def test_the_option_that_a_question_names_settles_it(

@@ -8,7 +8,12 @@ import pandas as pd
 import pytest
 
 from tests.ensembles.helpers.fitted_panels import panel
-from tests.ensembles.helpers.read_files import offered_for, vote_and_warnings, vote_on
+from tests.ensembles.helpers.read_files import (
+    as_guessed,
+    doubt_about,
+    offered_for,
+    vote_on,
+)
 from tests.soaking import seed_range
 
 Columns = dict[str, list]
@@ -16,7 +21,10 @@ Columns = dict[str, list]
 
 def assert_that_all_vote(votes: Columns, others: Columns, folder: Path, **options: str) -> None:
     def answers_of(given: object) -> list[object]:
-        answers = vote_on(given, **options).answers.tolist()
+        # Only steady columns may need a word that they are models, and no plain list does.
+        doubt = doubt_about(given, **options)
+        assert not doubt or ("never vary" in doubt and not isinstance(given, list)), doubt
+        answers = as_guessed(given, **options).answers.tolist()
         return [round(one, 4) if options else str(one) for one in answers]
 
     frame = pd.DataFrame(others | votes)
@@ -58,10 +66,10 @@ def test_one_liar_does_not_stop_the_vote(lie: str, share: float, tmp_path: Path)
 def test_one_judge_among_steady_ones_is_outvoted(tmp_path: Path) -> None:
     rows = (f"t{n},safe,safe,safe,{'safe' if n % 5 else 'unsafe'}\n" for n in range(60))
     (tmp_path / "a.csv").write_text("".join(["id,ann,bob,joe,eve\n", *rows]))
-    result, warnings = vote_and_warnings(tmp_path / "a.csv")
+    result = as_guessed(tmp_path / "a.csv")
     assert result.answers.tolist() == ["safe"] * 60
     assert result.support.tolist() == [3, 4, 4, 4, 4] * 12
-    assert any("most voters never vary: ann, bob" in warning for warning in warnings)
+    assert "most voters never vary: ann, bob" in doubt_about(tmp_path / "a.csv")
 
 
 @pytest.mark.slow

@@ -125,12 +125,11 @@ def test_what_only_sounds_like_a_prediction_is_never_offered_before_one(name):
     [
         lambda model: {"pred": VOTES[model] + 1},
         lambda model: {"pred": np.array([7, 3, 5])[VOTES[model]]},
-        lambda model: {"bert_pred": WORDS[(VOTES[model] + 1) % 3]},
         lambda model: {"pred_is_pet": VOTES[model] < 2},
         lambda model: {"pred": WORDS[VOTES[model]], "pred_raw": WORDS[VOTES[model - 1]]},
         lambda model: {f"top{k}_pred": WORDS[(VOTES[model] + k - 1) % 3] for k in (1, 2, 3)},
     ],
-    ids=["from 1", "other numbers", "other names", "coarser", "a second one", "ranks"],
+    ids=["from 1", "other numbers", "coarser", "a second one", "ranks"],
 )
 def test_scores_that_a_prediction_repeats_under_any_naming_vote(columns_of):
     tables = lay_out("files", lambda model: list_scores(model) | columns_of(model))
@@ -138,11 +137,17 @@ def test_scores_that_a_prediction_repeats_under_any_naming_vote(columns_of):
 
 
 @pytest.mark.slow
-def test_a_probability_votes_with_a_warning_beside_decisions_at_another_threshold():
+def test_a_prediction_that_names_another_class_than_the_best_score_is_doubted():
+    other = {model: WORDS[(own + 1) % 3] for model, own in enumerate(VOTES)}
+    tables = lay_out("files", lambda model: list_scores(model) | {"bert_pred": other[model]})
+    assert offered_for(tables, "bert_pred differ")[0]["answer"] == "bert_pred"
+
+
+def test_decisions_at_another_threshold_are_offered_before_their_probability():
     tables = lay_out("files", lambda n: {"prob": draw_chance(n), "pred": draw_chance(n) > 0.25})
-    vote, said = vote_and_warnings(tables)
-    assert np.array_equal(vote.predictions, np.array(VOTES) == 1)
-    assert "the decisions in pred differ" in " ".join(said)
+    decisions, guess = offered_for(tables, "the decisions in pred differ")
+    assert (decisions["answer"], guess["scores"]) == ("pred", "prob")
+    assert np.array_equal(vote_on(tables, schema=guess).predictions, np.array(VOTES) == 1)
 
 
 @pytest.mark.slow

@@ -9,6 +9,8 @@ import pandas as pd
 import pytest
 
 from tests.ensembles.helpers.read_files import (
+    as_guessed,
+    doubt_about,
     models_in,
     offered_for,
     refusal_of,
@@ -52,14 +54,13 @@ def wrong(labels: list[object]) -> list[object]:
 
 @pytest.mark.slow
 @SEEDS
-def test_steady_voters_are_warned_of(seed: int, tmp_path: Path) -> None:
+def test_steady_voters_are_doubted(seed: int, tmp_path: Path) -> None:
     random = Random(seed)
     votes, truth = drawn(random, random.randint(2, 4), 40)
     steady = {word(random): [truth[0]] * 40 for _ in range(len(votes) + random.randint(1, 3))}
     for given in saved(votes | steady, tmp_path / "a.csv"), pd.DataFrame(steady | votes):
-        result, warnings = vote_and_warnings(given)
-        assert {*result.nodes} == {*votes, *steady}
-        assert any("most voters never vary" in warning for warning in warnings)
+        assert {*as_guessed(given).nodes} == {*votes, *steady}
+        assert "most voters never vary" in doubt_about(given)
 
 
 def test_counters_beside_a_list_of_annotations_do_not_vote(tmp_path: Path) -> None:
@@ -101,10 +102,11 @@ def test_no_model_votes_twice_unseen(seed: int, twin: str, doubled: int, tmp_pat
         assert {*every["answer"]} == {*votes, *twins}
         assert sorted((votes | twins)[name] for name in parsed["answer"]) == sorted(votes.values())
     else:
-        result, warnings = vote_and_warnings(path)
-        (warning,) = (one for one in warnings if "vote twice" in one or "both vote" in one)
-        assert all(name in warning and name in result.nodes for name in twins)
-    assert vote_on(path, answer=[*votes, *twins]).nodes == (*votes, *twins)
+        said = doubt_about(path).partition("\n")[0] or " ".join(vote_and_warnings(path)[1])
+        assert "vote twice" in said or "both vote" in said
+        assert all(name in said and name in as_guessed(path).nodes for name in twins)
+    classes = sorted({vote for own in (votes | twins).values() for vote in own if vote})
+    assert vote_on(path, answer=[*votes, *twins], classes=classes).nodes == (*votes, *twins)
 
 
 @pytest.mark.slow

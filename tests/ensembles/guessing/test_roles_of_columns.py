@@ -10,7 +10,14 @@ import numpy as np
 import pytest
 from numpy.typing import NDArray
 
-from tests.ensembles.helpers.read_files import report_on, true_labels, vote_and_warnings, vote_on
+from tests.ensembles.helpers.read_files import (
+    as_guessed,
+    doubt_about,
+    report_on,
+    true_labels,
+    vote_and_warnings,
+    vote_on,
+)
 
 SAMPLES, CLASSES = 30, 4
 NAMES = ("cat", "dog", "fox", "owl")
@@ -133,7 +140,7 @@ def test_columns_and_rows_are_matched_by_their_names(tmp_path: Path) -> None:
 @pytest.mark.parametrize("names", [("18_24", "25_34", "35_44", "45_54"), ("False", "True")])
 def test_names_can_look_like_numbers_to_python(names: tuple[str, ...], tmp_path: Path) -> None:
     shown = PROBABILITIES[:, :, : len(names)]
-    vote = vote_on(tables(tmp_path, names, lambda node, sample: [], shown))
+    vote = as_guessed(tables(tmp_path, names, lambda node, sample: [], shown))
     assert (len(vote.labels), vote.classes) == (SAMPLES, names)
 
 
@@ -170,7 +177,7 @@ def test_a_models_own_answer_is_never_the_truth(
     if is_true:
         assert true_labels(outputs) == TRUE.tolist()
     else:
-        with pytest.raises(ValueError, match="no true labels"):
+        with pytest.raises(ValueError, match=r"no true labels|decisions in predicted label"):
             true_labels(outputs)
 
 
@@ -200,12 +207,10 @@ def one_hot(folder: Path, first: Row) -> list[Path]:
 
 @pytest.mark.slow
 def test_a_first_row_that_could_be_names_or_a_sample(tmp_path: Path) -> None:
-    """The first row ``0,1`` is a sample, unless an option or another file shows it is a header."""
+    """The first row ``0,1`` is in doubt, unless an option or another file shows what it is."""
     files = tuple(one_hot(tmp_path, ["0", "1"]))
-    vote, warnings = vote_and_warnings(files)
-    assert len(vote.labels) == 21
-    assert "its first row, 0,1, is read as a sample" in warnings[0]
-    for header, samples in ((0, 20), (False, 21)):
+    assert re.search("first row.*header=0.*header='none'", doubt_about(files))
+    for header, samples in ((0, 20), (False, 21), ("none", 21)):
         vote, warnings = vote_and_warnings(files, header=header)
         assert (len(vote.labels), warnings) == (samples, [])
     np.save(tmp_path / "other.npy", np.eye(2)[np.zeros(20, dtype=int)])

@@ -3,13 +3,13 @@
 Tests of :mod:`poqi_ensembles.guessing.shared_names` and :mod:`poqi_ensembles.guessing.samples`.
 """
 
-from ast import literal_eval
-
 import numpy as np
 import pandas as pd
 import pytest
 
 from tests.ensembles.helpers.read_files import (
+    as_guessed,
+    doubt_about,
     models_in,
     offered_for,
     refusal_of,
@@ -118,14 +118,12 @@ def test_folds_in_one_long_table_are_not_one():
 
 @pytest.mark.slow  # Tries many forms of input.
 @pytest.mark.parametrize("key", ["idx", "imagename"])
-def test_names_that_differ_only_in_their_folder_get_a_warning(key, tmp_path):
+def test_names_that_differ_only_in_their_folder_are_doubted(key, tmp_path):
     tables = folds(0, "imagename", lambda _, fold, number: f"{fold}/{number // FOLDS}.png")
     for table in tables.values() if key == "idx" else ():
         table["idx"] = [f"q{row}" for row in range(ROWS)]
-    vote, said = vote_and_warnings(write(tmp_path, tables))
-    assert len(vote.answers) == ROWS
-    (warning,) = (one for one in said if f"by {key}, although they differ in imagename" in one)
-    schema = literal_eval(warning.partition("schema=")[2])
+    guess, schema = offered_for(write(tmp_path, tables), f"by {key}, although they differ in image")
+    assert len(vote_on(tmp_path, schema=guess).answers) == ROWS
     assert len(vote_on(tmp_path, schema=schema).answers) == FOLDS * ROWS
 
 
@@ -273,9 +271,8 @@ def test_counts_that_some_models_share_name_no_samples(header, highest, tmp_path
         random = np.random.default_rng(seed)
         counts = random.integers(highest, size=ROWS) + random.integers(30, size=(2, ROWS))
         tables = panel(header, lambda model, row, counts=counts: counts[model // 2, row])
-        vote, said = vote_and_warnings(write(tmp_path, tables))
-        assert [*vote.samples] == [*tables["a"].idx]
-        assert not said or highest > 100 or header == "num_images"
+        assert [*as_guessed(write(tmp_path, tables)).samples] == [*tables["a"].idx]
+        assert not doubt_about(tmp_path) or highest > 100 or header == "num_images"
 
 
 @pytest.mark.slow
@@ -287,9 +284,8 @@ def test_counts_that_some_models_share_name_no_samples(header, highest, tmp_path
         lambda model, row: 100 + 39 * (model // 2) + row,
     ],
 )
-def test_numbers_that_may_name_two_folds_get_a_warning(spell, tmp_path):
-    _, said = vote_and_warnings(write(tmp_path, panel("thing", spell)))
-    assert "although they differ in thing" in said[0]
+def test_numbers_that_may_name_two_folds_are_doubted(spell, tmp_path):
+    assert "although they differ in thing" in doubt_about(write(tmp_path, panel("thing", spell)))
 
 
 def times(start):

@@ -1,13 +1,21 @@
 """Warnings name true labels that vote, decisions that do not, and a dict that is turned round."""
 
 import json
+import re
 from ast import literal_eval
 
 import numpy as np
 import pandas as pd
 import pytest
 
-from tests.ensembles.helpers.read_files import vote_and_warnings, vote_on
+from tests.ensembles.helpers.read_files import (
+    as_guessed,
+    doubt_about,
+    offered_for,
+    offers_in,
+    vote_and_warnings,
+    vote_on,
+)
 
 RANDOM = np.random.default_rng(0)
 TRUTH = (RANDOM.random(200) < 0.3).astype(int)
@@ -33,10 +41,10 @@ def given_as(columns, layout, folder):
 @pytest.mark.parametrize("layout", ["lists", "columns", "rows", "file"])
 @pytest.mark.parametrize("name", ["actual_label", "trueSentiment", "y_gold", "gt label", "gt2"])
 def test_a_voter_that_is_called_like_the_truth_is_named(layout, name, tmp_path):
-    vote, warnings = vote_and_warnings(given_as({name: WORDS[TRUTH], **VOTES}, layout, tmp_path))
-    assert name in vote.nodes, "a warning, and no new guess"
-    (warning,) = warnings
-    assert warning.startswith(f"{name} votes as a model; if it has the true labels")
+    given = given_as({name: WORDS[TRUTH], **VOTES}, layout, tmp_path)
+    assert doubt_about(given).startswith(f"{name} votes as a model; if it has the true labels")
+    confirmed = vote_on(given, answer=[name, *VOTES]) if layout == "lists" else as_guessed(given)
+    assert name in confirmed.nodes
 
 
 @pytest.mark.slow
@@ -85,20 +93,21 @@ def with_decisions(layout, field, limit, values, folder):
 def test_a_decision_that_differs_from_its_probability_is_named(
     layout, field, values, limit, tmp_path
 ):
-    vote, warnings = vote_and_warnings(with_decisions(layout, field, limit, values, tmp_path))
+    given = with_decisions(layout, field, limit, values, tmp_path)
+    offers = offers_in(doubt_about(given))
+    vote = vote_on(given, schema=next(iter(offers.values()), None))
     assert len(vote.nodes) == 3
-    about_decisions = [one for one in warnings if "decisions" in one]
-    decided = sum((chance >= limit).sum() for chance in CHANCES.values())
-    is_dropped = limit != 0.5 and vote.predictions.sum() != decided
-    assert len(about_decisions) == is_dropped, warnings
-    assert all(field in one for one in about_decisions)
+    assert not offers or limit != 0.5
+    if limit != 0.5:  # A probability of exactly 0.5 is no vote.
+        decided = sum((chance >= limit).sum() for chance in CHANCES.values())
+        classes = np.array(vote.classes or [0, 1]).astype(str)
+        assert (classes[vote.predictions] == str(values[1])).sum() == decided
 
 
 @pytest.mark.slow
 def test_the_advice_lets_the_decisions_vote(tmp_path):
     folder = with_decisions("files", "y_pred", 0.2, np.arange(2), tmp_path)
-    (warning,) = vote_and_warnings(folder)[1]
-    vote, warnings = vote_and_warnings(folder, schema=literal_eval(warning.split("schema=")[1]))
+    vote, warnings = vote_and_warnings(folder, schema=offered_for(folder, "decisions")[0])
     assert vote.answers.tolist() == vote_on(folder, answer="y_pred", sample="id").answers.tolist()
     assert warnings == []
     assert vote.predictions.sum() == sum((chance >= 0.2).sum() for chance in CHANCES.values())
@@ -122,18 +131,19 @@ def by_sample(count, answer_of):
 @pytest.mark.slow
 def test_a_dict_by_sample_gets_the_schema_that_turns_it(kind, answer_of):
     given = by_sample(61, answer_of)
-    warning = vote_and_warnings(given, kind=kind)[1][-1]
-    assert "61 models, such as q0, and 3 samples" in warning
-    vote, warnings = vote_and_warnings(
-        given, kind=kind, schema=literal_eval(warning.split("schema=")[1])
-    )
+    doubt = doubt_about(given, kind=kind)
+    assert "61 models, such as q0, and 3 samples" in doubt
+    offers = map(literal_eval, re.findall(r"schema=(\{.*?\})(?:;|$)", doubt, re.M))
+    confirming, turning = sorted(offers, key=lambda one: "{sample}/" in str(one))
+    assert len(vote_on(given, kind=kind, schema=confirming).nodes) == 61
+    vote, warnings = vote_and_warnings(given, kind=kind, schema=turning)
     assert (vote.nodes, len(vote.answers), warnings) == ((*VOTES,), 61, [])
 
 
 @pytest.mark.slow
 def test_a_dict_of_dicts_is_doubted_above_twenty_models_a_sample(tmp_path):
     def is_doubted(given):
-        return any("outer keys" in one for one in vote_and_warnings(given, kind="numbers")[1])
+        return "outer keys" in doubt_about(given, kind="numbers")
 
     given = by_sample(61, lambda name, row: 9 * CHANCES[name][row])
     (tmp_path / "votes.json").write_text(json.dumps(given))

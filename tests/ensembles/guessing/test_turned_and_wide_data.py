@@ -7,16 +7,18 @@ import pandas as pd
 import pytest
 
 from poqi_ensembles.guessing import groups
-from tests.ensembles.helpers.read_files import refusal_of, report_on, screen_of, vote_and_warnings
+from tests.ensembles.helpers.read_files import (
+    doubt_about,
+    refusal_of,
+    report_on,
+    screen_of,
+    vote_and_warnings,
+)
 
 TURNED = pd.DataFrame(
     {f"x{n}": ["cat", "dog"] if n % 7 else ["dog", "dog"] for n in range(41)},
     pd.Index(["ann", "bob"], name="id"),
 )
-
-
-def doubt_about(answers, **options):
-    return "".join(one for one in vote_and_warnings(answers, **options)[1] if "is read as" in one)
 
 
 @pytest.mark.slow
@@ -35,7 +37,9 @@ def test_far_more_models_than_samples_get_the_advice_that_turns_them(layout, tmp
         assert "if its keys are the samples" in doubt
         return
     assert f"if each {'file' if layout == 'files' else 'column'} is a sample" in doubt
-    vote, _ = vote_and_warnings(given, schema=literal_eval(doubt.split("schema=")[1]))
+    vote, _ = vote_and_warnings(
+        given, schema=literal_eval(doubt.splitlines()[0].split("schema=")[-1])
+    )
     assert vote.nodes == ("ann", "bob")
     assert len(vote.answers) == 41
 

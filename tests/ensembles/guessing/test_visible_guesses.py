@@ -1,5 +1,6 @@
 """A guess that may be wrong says so, and tables that are only close to it pass without a word."""
 
+import re
 from pathlib import Path
 
 import numpy as np
@@ -7,15 +8,17 @@ import pandas as pd
 import pytest
 
 from poqi.main import main
-from tests.ensembles.helpers.read_files import offered_for, vote_and_warnings, vote_on
+from tests.ensembles.helpers.read_files import doubt_about, offered_for, vote_and_warnings, vote_on
 
 
 def votes_on(truth: np.ndarray, random: np.random.Generator, skill: float = 0.85) -> np.ndarray:
     return np.where(random.random(len(truth)) < skill, truth, random.permutation(truth))
 
 
-def warned(given: object, words: str, **options: object) -> bool:
-    return any(words in warning for warning in vote_and_warnings(given, **options)[1])
+def is_doubted(given: object, words: str, **options: object) -> bool:
+    doubt = doubt_about(given, **options)
+    assert not doubt or re.search(words, doubt), doubt
+    return bool(doubt)
 
 
 @pytest.mark.slow
@@ -70,7 +73,7 @@ def test_no_model_votes_twice_from_its_own_file(doubled: int, tmp_path: Path) ->
         table = pd.DataFrame({"id": range(60), f"pred_{name}": said, f"raw_{name}": again})
         table.to_csv(tmp_path / f"{name}.csv", index=False)
     if doubled == 1:
-        assert warned(tmp_path, "raw_ann: it has the same outputs as")
+        assert "raw_ann: it has the same outputs as" in " ".join(vote_and_warnings(tmp_path)[1])
     else:
         single, _ = offered_for(tmp_path, "one model may vote twice")
         assert vote_on(tmp_path, schema=single).predictions.shape == (3, 60)
@@ -121,7 +124,7 @@ def test_two_series_that_agree_as_two(names: tuple[str, str], are_two: bool) -> 
         for series, name in enumerate(names)
         for number in (1, 2, 3)
     }
-    assert warned(pd.DataFrame(columns), "two series") == are_two
+    assert is_doubted(pd.DataFrame(columns), "two series") == are_two
 
 
 @pytest.mark.slow_after_first
@@ -138,7 +141,7 @@ def test_ids_that_repeat(keys: dict[str, object], repeat: bool) -> None:
     random = np.random.default_rng(0)
     truth = random.choice([*"abc"], 120)
     table = pd.DataFrame(keys | {name: votes_on(truth, random) for name in ("ann", "bob", "eve")})
-    assert warned(table, "each of the 120 rows counts as a sample") == repeat
+    assert is_doubted(table, "120 rows counts as a sample|120 samples have only") == repeat
 
 
 @pytest.mark.slow_after_first
@@ -149,8 +152,8 @@ def test_hundreds_of_numbers_as_classes(models: int, skill: float, are_open: boo
     random = np.random.default_rng(0)
     truth = random.integers(20, 900, 400)
     noise = random.integers(-15, 15, (models, 400)) * (random.random((models, 400)) > skill)
-    assert warned([*truth + noise], "kind='numbers'") == are_open
-    assert not warned([*truth + noise], "kind='numbers'", kind="votes")
+    assert is_doubted([*truth + noise], "kind='numbers'") == are_open
+    assert not is_doubted([*truth + noise], "kind='numbers'", kind="votes")
 
 
 @pytest.mark.slow
@@ -161,5 +164,5 @@ def test_advice_names_no_column_called_none(tmp_path: Path, capsys: pytest.Captu
     table = table.map("ABC".__getitem__)
     raw = [f"It is {one}" if row % 2 else one for row, one in enumerate(table.tree)]
     table.assign(raw=raw).to_csv(tmp_path / "a.csv", index=False)
-    assert main(["evaluate", "--outputs", str(tmp_path / "a.csv")]) == 0
-    assert "list the models with --schema answer=..." in capsys.readouterr().err
+    assert main(["evaluate", "--outputs", str(tmp_path / "a.csv")]) == 2
+    assert 'answer = ["svm", "knn", "tree"]' in capsys.readouterr().err

@@ -4,7 +4,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from tests.ensembles.helpers.read_files import offered_for, vote_and_warnings
+from tests.ensembles.helpers.read_files import doubt_about, offered_for, vote_and_warnings
 
 TRUTH = np.random.default_rng(0).integers(3, size=45)
 
@@ -15,7 +15,7 @@ def votes_of(model):
 
 
 def doubts_on(answers, **arguments):
-    return [said for said in vote_and_warnings(answers, **arguments)[1] if "vote twice" in said]
+    return [said for said in [doubt_about(answers, **arguments)] if "vote twice" in said]
 
 
 @pytest.mark.slow
@@ -57,21 +57,7 @@ def test_raw_texts_are_suspect_if_a_third_voter_often_differs(differing, is_name
     raw = [f"{vote}!" if row % 4 == 0 else vote for row, vote in enumerate(parsed)]
     third = np.where(np.arange(45) < differing, np.roll(parsed, 1), parsed)
     said = doubts_on(pd.DataFrame({"ann": parsed, "bob": raw, "eve": third}))
-    assert ["these never differ: ann and bob;" in doubt for doubt in said] == [True] * is_named
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("text", "how_often"),
-    [(None, "never"), ("Ant!", "never"), ("bee!", "seldom"), ("no ant", "seldom")],
-)
-def test_one_row_of_many_decides_whether_columns_never_differ(text, how_often):
-    parsed = np.resize(["ant", "ant", "bee", "no ant"], 2500)
-    raw = [f"{vote}!" if row % 7 == 0 else vote for row, vote in enumerate(parsed)]
-    raw[2492] = text
-    third = np.where(np.arange(2500) < 300, np.roll(parsed, 1), parsed)
-    (doubt,) = doubts_on(pd.DataFrame({"ann": parsed, "bob": raw, "eve": third}))
-    assert f"these {how_often} differ: ann and bob;" in doubt
+    assert ["differ: ann and bob" in doubt for doubt in said] == [True] * is_named
 
 
 @pytest.mark.slow
@@ -80,17 +66,3 @@ def test_a_rare_class_with_a_longer_name_is_no_raw_text(rare):
     rows = np.arange(900)
     cameras = {f"cam{n}": np.where((rows < 40) | (rows % 120 == n), rare, "ok") for n in range(3)}
     assert doubts_on(pd.DataFrame(cameras)) == []
-
-
-@pytest.mark.slow
-def test_one_pair_that_differs_is_enough_for_seldom():
-    parsed = np.resize(["ant", "bee", "cat"], 300)
-    other = np.roll(parsed, 1)
-    frame = pd.DataFrame({"ann": parsed, "eve": other, **dict.fromkeys("xyz", np.roll(parsed, 2))})
-    frame["bob"], frame["joe"] = (
-        [f"{vote}!" if row % 7 == 0 else vote for row, vote in enumerate(votes)]
-        for votes in (parsed, other)
-    )
-    assert "never differ: ann and bob; eve and joe;" in " ".join(doubts_on(frame))
-    frame.loc[0, "bob"] = "bee!"
-    assert "seldom differ: ann and bob; eve and joe;" in " ".join(doubts_on(frame))

@@ -115,6 +115,15 @@ def with_thresholds_and_other_files():
     write("confusions.csv", name=["x", "y"], x=[0.5, 0.1], y=[0.2, 0.7])
 
 
+@pytest.mark.slow
+@pytest.mark.parametrize("create", [with_thresholds, with_thresholds_and_other_files])
+def test_the_first_offer_gives_the_right_accuracies(create, capsys):
+    create()
+    offer = re.search(r"^# if the decisions vote.*?\n\n", said_about(capsys, FOLDER), re.M | re.S)
+    (FOLDER / "schema.toml").write_text(offer[0])
+    assert report_on(FOLDER)["accuracy"]["nodes"] == ACCURACIES
+
+
 def with_signs():
     predictions(votes=2 * VOTES - 1, truth=2 * TRUE - 1)
 
@@ -136,8 +145,6 @@ def with_fields_as_samples():
         (with_gold, "(--labels .*)", ""),
         (with_a_copy, "(--exclude .*)", ""),
         (with_crossval, "(--exclude .*)", ""),
-        (with_thresholds, "(--schema .*)", ""),
-        (with_thresholds_and_other_files, "(--schema .*)", ""),
         (with_signs, "(--classes.*)", ""),
         (with_fields_as_samples, "(--schema .*)", ""),
     ],
@@ -153,9 +160,9 @@ def test_printed_advice_leads_to_the_right_accuracies(create, advice, option, ca
 
 
 @pytest.mark.slow
-def test_a_file_that_a_warning_names_can_be_given_as_the_labels():
+def test_a_file_that_a_doubt_names_can_be_given_as_the_labels():
     with_wrong_labels()
-    (path,) = re.findall(r"but (.*) fits .* --labels", "\n".join(report_on(FOLDER)["warnings"]))
+    (path,) = re.findall(r"other labels in (.*); name .* --labels", refusal_of(FOLDER))
     assert report_on(FOLDER, "--labels", path)["accuracy"]["nodes"] == ACCURACIES
 
 

@@ -12,7 +12,10 @@ import pytest
 from PIL import Image
 
 from tests.ensembles.helpers.read_files import (
+    as_guessed,
+    doubt_about,
     models_in,
+    offered_for,
     refusal_of,
     report_on,
     vote_and_warnings,
@@ -79,7 +82,7 @@ def test_a_matrix_yields_to_a_list_of_probabilities(form, matrix, tmp_path):
 def test_a_few_scores_stay_scores(form, tmp_path):
     others = {"loss": np.linspace(1, 0.1, 9), "epoch": np.arange(9)}
     write(tmp_path, form, lambda own: {"logits": own[:4], **others})
-    assert report_on(tmp_path)["samples"] == 4
+    assert len(as_guessed(tmp_path).answers) == 4
     write(tmp_path, form, lambda own: {"logits": own[:4], "seen": TRUE})
     assert report_on(tmp_path, "--schema", "scores=logits")["samples"] == 4
     write(tmp_path, form, lambda own: {"logits": own[:5], "seen": TRUE, "classes": [*"wxyz"]})
@@ -95,7 +98,8 @@ def test_a_few_scores_stay_scores(form, tmp_path):
 def test_a_square_yields_only_if_it_is_like_confusions(size, diagonal, samples, tmp_path):
     square = softmax(np.random.default_rng(0).normal(size=(size, size)) + diagonal * np.eye(size))
     write(tmp_path, "npz", lambda own: {"p": square, "y_pred": np.tile(own.argmax(axis=1), 2)})
-    assert report_on(tmp_path)["samples"] == samples
+    assert len(as_guessed(tmp_path).answers) == samples
+    assert ("square matrix" in doubt_about(tmp_path)) == (samples == size)
 
 
 @FORMS
@@ -113,13 +117,13 @@ def test_a_square_without_both_logits_and_labels_is_doubted(tmp_path):
     half = 0.2 + 0.2 * np.eye(4)[[0, 1, 3, 2]]
     for fields in {"p": half, "y_true": TRUE[:4]}, {"logits": half - 0.3}:
         write(tmp_path, "npz", lambda _, fields=fields: {**fields, "seen": TRUE})
-        assert "4 samples, but seen has 60" in str(report_on(tmp_path)["warnings"])
+        assert "4 samples, but seen has 60" in refusal_of(tmp_path)
 
 
 @pytest.mark.slow
 def test_a_longer_field_further_down_is_named(tmp_path):
     write(tmp_path, "json", lambda own: {"cm": softmax(own[:4]), "test": {"y_pred": TRUE}})
-    assert "4 samples, but test/y_pred has 60 entries" in report_on(tmp_path)["warnings"][-1]
+    assert "4 samples, but test/y_pred has 60 entries" in refusal_of(tmp_path)
     write(tmp_path, "json", lambda own: {"cm": softmax(own[:4]), "test": {"y_pred": TRUE[:4]}})
     assert not report_on(tmp_path)["warnings"]
 
@@ -199,7 +203,7 @@ def test_logits_can_name_their_classes(tmp_path):
     write(tmp_path, "json", lambda own: under("{}.png", named(own)))
     assert report_on(tmp_path)["samples"] == 60
     write(tmp_path, "json", lambda own: under("img_{}", named(own[:3])))
-    assert "--schema 'scores={sample}'" in report_on(tmp_path)["warnings"][-1]
+    assert offered_for(tmp_path)[0]["scores"] == "{sample}"
     assert report_on(tmp_path, "--schema", "scores={sample}")["samples"] == 3
 
 
@@ -207,7 +211,7 @@ def test_logits_can_name_their_classes(tmp_path):
 @pytest.mark.slow
 def test_under_other_names_the_schema_is_offered(name, tmp_path):
     write(tmp_path, "json", lambda own: under(name, own))
-    assert "--schema 'scores={sample}'" in report_on(tmp_path)["warnings"][-1]
+    assert offered_for(tmp_path)[0]["scores"] == "{sample}"
     np.save(tmp_path / "labels.npy", TRUE)
     assert "--schema 'scores={sample}'" in refusal_of(tmp_path)
     assert min(report_on(tmp_path, "--schema", "scores={sample}")["accuracy"]["nodes"]) > 0.8

@@ -7,7 +7,13 @@ from random import Random
 import pandas as pd
 import pytest
 
-from tests.ensembles.helpers.read_files import report_on, vote_and_warnings, vote_on
+from tests.ensembles.helpers.read_files import (
+    as_guessed,
+    doubt_about,
+    report_on,
+    vote_and_warnings,
+    vote_on,
+)
 
 RISKS = ["low", "medium", "high"]
 LEVELS = [Random(row).random() for row in range(100)]
@@ -45,13 +51,12 @@ def test_y_is_a_letter_among_letters(names: str, tmp_path: Path) -> None:
 @pytest.mark.parametrize("word", ["y", "reference", "target", "label", "answer"])
 def test_a_word_takes_no_vote_that_is_needed_or_stated(word: str) -> None:
     three, four = votes_of("ann", word, "bob"), votes_of("ann", word, "bob", "eve")
-    result, (warning,) = vote_and_warnings(three)
-    assert result.nodes == (*three,)
-    assert f"truth={word!r}" in warning
+    assert f"truth={word!r}" in doubt_about(three)
+    assert vote_on(three, answer=[*three]).nodes == (*three,)
     short = {"ann": [*"aabbab"], word: [*"ababab"], "bob": [*"bbaaba"]}
-    assert vote_on(short).nodes == (*short,)
+    assert f"truth={word!r}" in doubt_about(short)
     for keys in (
-        {"faults": 1},
+        {"faults": 1, "answer": [*four]},
         {"faulty": [word]},
         {"faulty": [3]},
         {"weights": [1, 2, 1, 1]},
@@ -75,15 +80,14 @@ def test_true_labels_in_a_dict_still_have_no_vote(word: str, models: str) -> Non
     ("models", "truth", "is_doubtful"),
     [("pred_a pred_b", {}, False), ("svm knn", {"y_true": TRUE}, False), ("svm knn mlp", {}, True)],
 )
-def test_features_that_correlate_do_not_stop_the_vote(
+def test_features_that_correlate_do_not_vote(
     models: str, truth: dict[str, list[str]], is_doubtful: bool, tmp_path: Path
 ) -> None:
     votes = votes_of(*models.split())
     table = pd.DataFrame(features(*(f"q{number}" for number in range(8))) | truth | votes)
     table.to_csv(tmp_path / "test.csv", index=False)
-    result, warnings = vote_and_warnings(tmp_path / "test.csv")
-    assert result.nodes == (*votes,)
-    assert any("may be q0" in warning for warning in warnings) == is_doubtful
+    assert as_guessed(tmp_path / "test.csv").nodes == (*votes,)
+    assert ("may be q0" in doubt_about(tmp_path / "test.csv")) == is_doubtful
 
 
 @pytest.mark.slow

@@ -14,6 +14,9 @@ import pytest
 import poqi
 from poqi.main import main
 from poqi_checker.poqi_protocol.analyses import worst_case
+from poqi_ensembles.kinds.outputs import LoadedAnswers
+from poqi_ensembles.load import read
+from poqi_ensembles.reading.request import ReadRequest
 
 
 def vote_and_warnings(answers: object, **arguments: object) -> tuple[poqi.Agreement, list[str]]:
@@ -36,6 +39,41 @@ def offered_for(answers: object, doubt: str = "", **arguments: object) -> list[d
     schemas = [*map(literal_eval, re.findall("^schema=(.*)", str(question.value), re.M))]
     # The last one is the template, which tests expect only beside fewer than two offers.
     return schemas[:-1] if len(schemas) > 2 else schemas
+
+
+def doubt_about(answers: object, **arguments: object) -> str:
+    """Return why ``poqi.agree`` stops; "" if it votes."""
+    try:
+        vote_on(answers, **arguments)
+    except ValueError as error:
+        return str(error)
+    return ""
+
+
+def offers_in(question: object) -> dict[str, dict[str, Any]]:
+    """Return the schemas that a question of a function offers, by their captions."""
+    found = re.findall(r"^# (.*): [\d,]+ models?, .*\nschema=(.*)", str(question), re.M)
+    return {caption: literal_eval(schema) for caption, schema in found}
+
+
+def as_guessed(answers: object, **arguments: object) -> poqi.Agreement:
+    """Call ``poqi.agree``; if it doubts its guess, confirm that with the offered schema."""
+    if doubt := doubt_about(answers, **arguments):
+        arguments |= {"schema": offers_in(doubt)["as guessed"]}
+    return vote_on(answers, **arguments)
+
+
+def read_on_trust(source: object, request: ReadRequest) -> LoadedAnswers:
+    """Read answers; if a doubt about the true labels stops that, it becomes the last warning."""
+    try:
+        reading = read(source, request)
+    except ValueError as error:
+        if "trust_labels" not in str(error):
+            raise
+        trusting = request._replace(settings=request.settings._replace(trust_labels=True))
+        return read(source, trusting).with_warning(str(error).partition("\n")[0])
+    assert not any(" go by " in one for one in reading.answers.warnings)
+    return reading
 
 
 def true_labels(answers: object, truth: Path | None = None, **arguments: object) -> list[int]:
@@ -77,6 +115,13 @@ def refusal_of(outputs: Path, *options: object) -> str:
     status, _, error = _evaluate(outputs, *options)
     assert status == 2
     return error
+
+
+def doubt_of(outputs: Path, *options: object) -> str:
+    """Return why ``poqi evaluate`` stops, in one line; "" if it does not."""
+    status, _, error = _evaluate(outputs, *options)
+    assert status in (0, 2), error
+    return error if status else ""
 
 
 def models_in(report: dict[str, Any]) -> list[str]:

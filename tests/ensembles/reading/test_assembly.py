@@ -4,7 +4,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from tests.ensembles.helpers.read_files import vote_and_warnings
+from tests.ensembles.helpers.read_files import doubt_about, vote_and_warnings
 
 VOTES = {
     "ann": ["cat", "dog", "cat", "dog"] * 3,
@@ -40,8 +40,8 @@ def in_layout(layout, folder):
 def test_the_remedy_for_a_voter_with_a_name_of_true_labels_fits_the_layout(
     layout, remedy, tmp_path
 ):
-    warning = vote_and_warnings(in_layout(layout, tmp_path))[1][-1]
-    assert warning == f"y_gold votes as a model; if it has the true labels, say so with {remedy}"
+    doubt = doubt_about(in_layout(layout, tmp_path))
+    assert f"y_gold votes as a model; if it has the true labels, say so with {remedy}" in doubt
 
 
 def test_that_voter_is_not_doubted_if_the_user_names_it_or_all_are_called_so():

@@ -9,7 +9,7 @@ import pandas as pd
 import pytest
 
 import poqi
-from tests.ensembles.helpers.read_files import models_in, report_on, vote_and_warnings
+from tests.ensembles.helpers.read_files import doubt_about, models_in, report_on, vote_and_warnings
 from tests.ensembles.models.test_tables_of_answers import Classifier, ask
 from tests.soaking import seed_range
 
@@ -231,7 +231,7 @@ def test_models_that_poqi_has_asked_can_be_perfect_or_always_differ(tmp_path):
 )
 def test_a_name_of_true_labels_counts_without_its_blanks(name, is_named):
     truth, votes = noisy_votes(30, 0.3)
-    said = " ".join(vote_and_warnings(pd.DataFrame({**votes, name: truth}))[1])
+    said = doubt_about(pd.DataFrame({**votes, name: truth}))
     assert (f"{name} votes as a model" in said) == is_named
 
 

@@ -6,7 +6,7 @@ import pytest
 
 from poqi_ensembles.load import read
 from poqi_ensembles.reading.request import ReadRequest
-from tests.ensembles.helpers.read_files import vote_and_warnings
+from tests.ensembles.helpers.read_files import doubt_about, doubt_of, offers_in
 
 CHANCES = np.array([0.3, 0.9] * 10) - np.arange(20) / 200
 AS_SCORES = [0, 1] * 10
@@ -14,8 +14,8 @@ TUNED = [1, *AS_SCORES[1:]]
 WORDS = ["ham", "spam"] * 10
 
 
-def warnings_on(answers):
-    return [said for said in vote_and_warnings(answers)[1] if "decisions" in said]
+def doubts_on(answers):
+    return [said for said in [doubt_about(answers)] if "decisions" in said]
 
 
 def tables(first_chance=0.3, others=AS_SCORES, **columns):
@@ -34,12 +34,11 @@ def tables(first_chance=0.3, others=AS_SCORES, **columns):
     ],
 )
 def test_a_field_has_decisions_by_its_name(name, is_named):
-    warnings = warnings_on(tables(**{name: TUNED}))
+    warnings = doubts_on(tables(**{name: TUNED}))
     assert len(warnings) == is_named
     for warning in warnings:
-        seen = f"the scores of ann vote, but the decisions in {name} differ from them, as with"
-        assert warning.startswith("the field label differs between" if name == "label" else seen)
-        assert warning.endswith(f"schema={ {'sample': 'id', 'answer': name} }")
+        assert warning.startswith(f"the decisions in {name} differ from the scores of ann,")
+        assert offers_in(warning)["if the decisions vote"]["answer"] == name
 
 
 @pytest.mark.slow_after_first
@@ -56,20 +55,24 @@ def test_a_field_has_decisions_by_its_name(name, is_named):
     ],
 )
 def test_decisions_differ_only_from_a_clear_vote_that_no_other_field_repeats(columns, is_named):
-    assert len(warnings_on(tables(**columns))) == is_named
+    assert len(doubts_on(tables(**columns))) == is_named
 
 
 @pytest.mark.slow
 def test_a_label_that_is_the_same_for_all_models_may_be_the_truth():
     labelled = {name: own.assign(label=AS_SCORES) for name, own in tables(y_pred=TUNED).items()}
-    (warning,) = warnings_on(labelled)
+    (warning,) = doubts_on(labelled)
     assert "the decisions in y_pred differ" in warning
 
 
 def test_in_one_table_a_decision_belongs_to_the_model_that_it_is_named_after():
-    scores = {"svm_prob": CHANCES, "tree_prob": CHANCES**1.1, "knn_prob": CHANCES**0.9}
-    (warning,) = warnings_on(pd.DataFrame({**scores, "svm_pred": TUNED}))
-    assert warning.startswith("the scores of svm_prob vote, but the decisions in svm_pred differ")
+    scores = {
+        "svm_prob": CHANCES,
+        "tree_prob": CHANCES[np.r_[8:20, :8]],
+        "knn_prob": CHANCES[np.r_[2:20, :2]],
+    }
+    (warning,) = doubts_on(pd.DataFrame({**scores, "svm_pred": TUNED}))
+    assert warning.startswith("the decisions in svm_pred differ from the scores of svm_prob,")
 
 
 @pytest.mark.slow
@@ -85,5 +88,5 @@ def test_a_column_of_labels_beside_scores_can_be_cut_to_the_first_samples(tmp_pa
 def test_decisions_beside_unnamed_classes_are_class_numbers(decisions, is_named, tmp_path):
     for name in "abc":
         np.savez(tmp_path / f"{name}.npz", probs=np.c_[1 - CHANCES, CHANCES], decision=decisions)
-    said = " ".join(read(tmp_path, ReadRequest()).answers.warnings)
+    said = doubt_of(tmp_path)
     assert ("the decisions in decision differ" in said) == is_named

@@ -11,7 +11,7 @@ import pytest
 import poqi
 from poqi_ensembles.load import python_request, read
 from poqi_ensembles.reading.file_advice import may_have_answers, spell_selection
-from tests.ensembles.helpers.read_files import refusal_of, screen_of, vote_and_warnings
+from tests.ensembles.helpers.read_files import doubt_about, refusal_of, screen_of, vote_and_warnings
 
 VOTES = np.arange(30) % 3
 ARRAYS = {"acc": [0.9], "auc": 0.9, "brief": [0, 1], "features": np.ones((30, 9))}
@@ -61,8 +61,8 @@ def test_so_does_the_advice_for_folders_with_several_files(names, advised):
 
 
 def advised_files():
-    said = "\n".join(vote_and_warnings("runs")[1])
-    found = re.search("if these are the models, use (.*)", said)
+    said = doubt_about("runs")
+    found = re.search("if these are the models, use (.*])", said)
     return found and literal_eval(found[1])
 
 
@@ -91,7 +91,7 @@ def test_only_several_folders_with_far_more_samples_are_advised():
     save("b", "out", VOTES[:29])
     assert not advised_files()
     save("b", "out")
-    assert "use --outputs runs/a/out.npy runs/b/out.npy" in screen_of("runs")
+    assert "use --outputs runs/a/out.npy runs/b/out.npy " in refusal_of("runs")
     assert "if these are the models" not in screen_of("runs", "--exclude", "a")
     save("a b", "out pred", VOTES[:29])
     assert not advised_files()
@@ -192,4 +192,4 @@ def test_a_pattern_replaces_over_80_characters_if_it_matches_no_more(lengths, ot
 def test_a_pattern_is_quoted_for_the_shell_except_for_its_stars():
     save(".", "one two", VOTES[:10])
     save("a b c d e", "out(1)")
-    assert "use --outputs runs/*'/out(1).npy'" in screen_of("runs")
+    assert "use --outputs runs/*'/out(1).npy' " in refusal_of("runs")

@@ -10,7 +10,7 @@ from PIL import Image
 from poqi_ensembles.load import read
 from poqi_ensembles.reading.request import ReadRequest
 from poqi_ensembles.reading.schema import Schema
-from tests.ensembles.helpers.read_files import vote_and_warnings, vote_on
+from tests.ensembles.helpers.read_files import doubt_about, vote_and_warnings, vote_on
 
 PETS = ["cat", "dog", "fox", "dog"]
 MODELS = ("forest", "logreg", "svm")
@@ -51,8 +51,8 @@ def test_the_keys_of_a_dict_name_masks_and_boxes() -> None:
 def test_a_missing_file_is_named() -> None:
     with pytest.raises(ValueError, match=r"no folder tree\.csv, nor a file"):
         vote_on(["forest.csv", "svm.csv", "tree.csv"])
-    (warning,) = vote_and_warnings(["a.csv", "b.csv", "c.csv"])[1]
-    assert "there is no file a.csv" in warning
+    assert "there is no file a.csv" in doubt_about(["a.csv", "b.csv", "c.csv"])
+    assert vote_and_warnings(["a.csv", "b.csv", "c.csv"], kind="votes")[1] == []
 
 
 @pytest.mark.slow_after_first

@@ -39,7 +39,7 @@ def test_a_column_has_ids_only_if_more_than_half_of_its_cells_differ(distinct, a
     write_outputs([*range(1, SAMPLES + 1)])
     ids = [1000 + 7 * (number % distinct) for number in range(SAMPLES)]
     status, printed = evaluate(sample_id=ids, label=ANSWERS)
-    assert status == 0, printed
+    assert status == 2 * are_ids, printed
     assert "by position" in printed
     assert ("match=position" in printed) == are_ids
 

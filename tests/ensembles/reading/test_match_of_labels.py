@@ -12,13 +12,12 @@ from openpyxl import Workbook
 import poqi
 from poqi_ensembles.guessing.guess import as_json
 from poqi_ensembles.kinds.registry import ANSWER_KINDS
-from poqi_ensembles.load import read
 from poqi_ensembles.reading.request import ReadRequest
 from poqi_ensembles.reading.schema import Schema
 from poqi_runner.errors import DataError
 from poqi_runner.voting.rules import Rules
 from tests.ensembles.helpers.label_layouts import KINDS, MODELS, TAGS, draw_layout
-from tests.ensembles.helpers.read_files import report_on, vote_on
+from tests.ensembles.helpers.read_files import read_on_trust, refusal_of, report_on, vote_on
 from tests.selection import as_slow
 from tests.soaking import seed_range
 
@@ -37,7 +36,7 @@ def _own_folder(tmp_path, monkeypatch):
 def measure(layout, match=None):
     """Return the JSON's match, the first model's figure, and the warnings about the labels."""
     settings = Schema(kind=layout.kind, match=match)
-    reading = read(layout.outputs, ReadRequest(settings=settings, truth=layout.gold))
+    reading = read_on_trust(layout.outputs, ReadRequest(settings=settings, truth=layout.gold))
     comparison = ANSWER_KINDS[reading.kind].compare(reading, Rules())
     if reading.has_classes:
         figure = 100 * comparison.result.accuracy.of_models[0]
@@ -163,7 +162,7 @@ def save(outputs, truth=None, gold=GOLD):
 
 
 def load(gold=GOLD, **keys):
-    return read(OUTPUTS, ReadRequest(settings=Schema(**keys), truth=gold))
+    return read_on_trust(OUTPUTS, ReadRequest(settings=Schema(**keys), truth=gold))
 
 
 def true_classes(reading):
@@ -171,7 +170,7 @@ def true_classes(reading):
 
 
 @pytest.mark.slow
-def test_ids_that_partly_meet_get_a_warning_whose_advice_gives_the_right_labels():
+def test_ids_that_partly_meet_are_doubted_whose_advice_gives_the_right_labels():
     ids, pets = np.array([*range(1, 11), *range(14, 34)]), np.repeat(["cat", "dog", "fox"], 11)
     save({"id": ROWS + 1, "pred": pets[ROWS]}, {"id": ids, "label": pets[ids - 1]})
     assert re.search("go by position.*add schema={'match': 'id'}", doubts_of(load()))
@@ -220,7 +219,7 @@ def test_a_rare_class_leaves_the_order_to_the_key():
 
 
 @pytest.mark.slow
-def test_numbers_that_another_column_reorders_get_a_warning_beside_row_numbers():
+def test_numbers_that_another_column_reorders_are_doubted_beside_row_numbers():
     save({"id": ROWS, "price": ROWS + 0.5}, {"house_id": MIXED, "price": ROWS + 0.5})
     assert "go by its column house_id" in doubts_of(load(kind="numbers"))
     assert load(kind="numbers", match="position").truth.values.tolist() == [*ROWS + 0.5]
@@ -229,12 +228,11 @@ def test_numbers_that_another_column_reorders_get_a_warning_beside_row_numbers()
 @pytest.mark.slow
 def test_labels_that_ids_have_made_random_get_the_advice_to_go_by_position():
     save({"id": ROWS, "pred": np.sort(PETS)}, {"uid": MIXED, "label": np.sort(PETS)})
-    warnings = report_on(OUTPUTS, "--labels", GOLD)["warnings"]
-    assert any(re.search("chance.*add --schema match=position", one) for one in warnings)
+    assert re.search("chance.*add --schema match=position", refusal_of(OUTPUTS, "--labels", GOLD))
 
 
 @pytest.mark.slow
-def test_ids_that_the_schema_leaves_unused_get_a_warning():
+def test_ids_that_the_schema_leaves_unused_are_doubted():
     save({"id": NAMES, "pred": PETS}, {"id": NAMES[MIXED], "label": PETS[MIXED]})
     assert "to use theirs, add sample='id'" in doubts_of(load(answer=("pred",)))
     with pytest.raises(DataError, match=r"count from '0'; to use their own column, add sample="):
@@ -274,7 +272,7 @@ def test_the_ids_1_to_n_meet_all_of_n_rows_without_ids(kind, columns):
     save_counted(columns, MIXED, 1)
     for first in None, 10:
         request = ReadRequest(settings=Schema(kind=kind, match="id"), truth=GOLD, first=first)
-        reading = read(OUTPUTS, request)
+        reading = read_on_trust(OUTPUTS, request)
         assert reading.truth.values.tolist() == wanted[:first].tolist()
         assert (reading.label_match.first_id, doubts_of(reading)) == (1, "")
 
@@ -285,13 +283,13 @@ def test_the_ids_1_to_n_count_the_rows_that_are_not_read():
     for name in MODELS:
         np.save(OUTPUTS / f"{name}.npy", 0.7 * np.eye(3)[true] + 0.1)
     pd.DataFrame({"id": np.arange(2500) + 1, "label": true})[::-1].to_csv(GOLD, index=False)
-    reading = read(OUTPUTS, ReadRequest(settings=Schema(match="id"), truth=GOLD, first=20))
+    reading = read_on_trust(OUTPUTS, ReadRequest(settings=Schema(match="id"), truth=GOLD, first=20))
     assert (reading.truth.values.tolist(), reading.labels_without_output) == ([*true[:20]], 0)
 
 
 @pytest.mark.slow
 @ANSWERS_OF_KINDS
-def test_other_ids_count_from_0_with_a_warning_if_1_fits_better(kind, columns):
+def test_other_ids_count_from_0_with_a_doubt_if_1_fits_better(kind, columns):
     for first_id in 0, 1:
         save_counted(columns, MIXED[1:], first_id)
         reading = load(kind=kind, match="id")
@@ -372,7 +370,7 @@ def test_the_key_can_stand_beside_a_schema_in_a_file_and_in_a_call():
             [1] * 4,
             "photo",
         )
-    vote = vote_on(OUTPUTS, labels="../labels.csv", match="position")
+    vote = vote_on(OUTPUTS, labels="../labels.csv", match="position", trust_labels=True)
     assert [vote.classes[label] for label in vote.truth] == [*PETS[MIXED]]
     with pytest.raises(ValueError, match="above the first part"):
         poqi.agree(OUTPUTS, schema={"part": [{"match": "file"}, {"match": "photo"}]})
@@ -431,12 +429,14 @@ def test_a_workbook_with_one_column_is_read_and_notes_are_not(header):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("first_id", [0, 1])
-def test_ids_that_fit_from_1_get_the_warning_beside_a_mostly_empty_table(first_id, monkeypatch):
+def test_ids_that_fit_from_1_are_doubted_beside_a_mostly_empty_table(first_id, monkeypatch):
     monkeypatch.setattr("poqi_ensembles.kinds.encoding._FEWEST_SPARSE", 0)
     rows = np.arange(80)
     true = np.random.default_rng(0).integers(3, size=len(rows))
     votes = {f"m{one}": np.where((rows - one) % 10 < 2, true, np.nan) for one in range(10)}
     pd.DataFrame({"id": rows + first_id, "label": true})[1:].to_csv(GOLD, index=False)
-    reading = read(votes, ReadRequest(settings=Schema(kind="votes", match="id"), truth=GOLD))
+    reading = read_on_trust(
+        votes, ReadRequest(settings=Schema(kind="votes", match="id"), truth=GOLD)
+    )
     assert not isinstance(reading.answers.votes, np.ndarray)
     assert ("if they count from 1" in doubts_of(reading)) == bool(first_id)

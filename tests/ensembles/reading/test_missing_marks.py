@@ -97,8 +97,7 @@ def test_the_advice_works_in_a_command_and_in_a_call():
     np.save("labels.npy", labels)
     advice = ["--schema", "missing=-100", "missing=255"]
     assert " ".join(advice) in refusal_of("runs", "--labels", "labels.npy")
-    # A file that is only found nearby is passed over, but not in silence.
-    assert " ".join(advice) in " ".join(report_on("runs")["warnings"])
+    assert " ".join(advice) in refusal_of("runs")  # The file is found nearby.
     assert report_on("runs", *advice)["accuracy"]["nodes"] == [1] * 4
     with warnings.catch_warnings():
         warnings.simplefilter("ignore")

@@ -128,8 +128,9 @@ def test_labels_that_fit_and_labels_that_do_not(folder: Path, tmp_path: Path) ->
     np.savez(tmp_path / "test.npz", labels=np.array([2, 0]), images=np.zeros(3))
     assert true_labels(outputs, truth=tmp_path / "test.npz") == [2, 0]
     np.save(tmp_path / "from 1.npy", np.array([3, 1]))
-    with pytest.warns(UserWarning, match="labels 1 to 3 are taken as the classes 0 to 2"):
-        assert true_labels(outputs, truth=tmp_path / "from 1.npy") == [2, 0]
+    vote = vote_of_a_certificate(outputs, tmp_path / "from 1.npy")
+    assert vote.truth.tolist() == [2, 0]
+    assert "labels 1 to 3 are taken as the classes 0 to 2" in vote.renumbering
     for values, complaint in (
         ([0.5, 1.5], "has the label '0.5' in row 0"),
         ([[0, 2]], "labels must be whole numbers"),

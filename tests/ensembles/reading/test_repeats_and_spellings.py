@@ -7,7 +7,13 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from tests.ensembles.helpers.read_files import report_on, vote_and_warnings
+from tests.ensembles.helpers.read_files import (
+    as_guessed,
+    doubt_about,
+    refusal_of,
+    vote_and_warnings,
+    vote_on,
+)
 from tests.selection import as_slow
 from tests.soaking import seed_range
 
@@ -50,7 +56,7 @@ SCORES = ["p0", "p1", "p2"]
     ],
     ids=str,
 )
-def test_padded_samples_all_count_and_get_a_warning(options):
+def test_padded_samples_all_count_and_are_named(options):
     for seed in seed_range(ci=3, soak=30):
         draw, padding = random.Random(seed), seed % 3 * (1 + seed % 7)
         rows = [*ROWS, *range(padding)]
@@ -60,9 +66,14 @@ def test_padded_samples_all_count_and_get_a_warning(options):
             votes = votes_of(model)[rows]
             scores = dict(zip(SCORES, 0.1 + 0.7 * np.eye(3)[votes].T, strict=True))
             table |= scores if "scores" in options.get("schema", ()) else {"pred": votes}
-        vote, warnings = vote_and_warnings(save(str(seed), tables), **options)
-        counts = f"{len(rows)} samples have only 60 different ones"
-        assert sum(counts in one for one in warnings) == bool(padding), seed
+        outputs = save(str(seed), tables)
+        said = (
+            " ".join(vote_and_warnings(outputs, **options)[1])
+            if "schema" in options
+            else doubt_about(outputs, **options)
+        )
+        assert (f"{len(rows)} samples have only 60 different ones" in said) == bool(padding), seed
+        vote = as_guessed(outputs, **options)
         assert len(vote.samples or vote.labels) == len(rows)
 
 
@@ -95,7 +106,7 @@ def test_only_the_names_of_samples_are_said_to_repeat(column, cells, are_names, 
     rows = ROWS % 55 if are_names else ROWS  # The last rows of a padded batch are copies.
     votes = ((rows + (model == rows % 20)) % 37 for model in range(4))
     outputs = save("outputs", ({column: cells, "pred": own} for own in votes))
-    said = vote_and_warnings(outputs, **({"schema": schema} if schema else {}))[1]
+    said = vote_and_warnings(outputs, schema=schema)[1] if schema else [doubt_about(outputs)]
     assert ("names repeat" in "".join(said)) == are_names
 
 
@@ -123,9 +134,9 @@ def test_all_spellings_of_a_class_are_named_and_stay_apart(form):
                 }[form]
                 for row, vote in enumerate(votes_of(model))
             ]
-        vote, warnings = vote_and_warnings(answers)
-        (warning,) = (one for one in warnings if "count as different" in one)
-        assert all(repr(one) in warning for one in spellings), seed
+        said = doubt_about(answers) or " ".join(vote_and_warnings(answers)[1])
+        assert all(repr(one) in said for one in spellings), seed
+        vote = vote_on(answers, classes=[*spellings, "Forest", "River", "Road", "Town"])
         assert form == "tags" or {*spellings} <= {*vote.classes}
 
 
@@ -135,10 +146,9 @@ def test_each_class_with_two_spellings_is_named_also_in_the_true_labels():
     outputs = save("outputs", ({"id": ROWS, "pred": ours[votes_of(n)]} for n in range(4)))
     true = np.array(["Sea Lake", "annual_crop", "River"])[TRUE]
     pd.DataFrame({"id": ROWS, "label": true}).to_csv("gold.csv", index=False)
-    warnings = report_on(outputs, "--labels", "gold.csv")["warnings"]
-    (warning,) = (one for one in warnings if "count as different" in one)
-    assert "'SeaLake' and 'Sea Lake'" in warning
-    assert "'AnnualCrop' and 'annual_crop'" in warning
+    doubt = refusal_of(outputs, "--labels", "gold.csv")
+    assert "'SeaLake' and 'Sea Lake'" in doubt
+    assert "'AnnualCrop' and 'annual_crop'" in doubt
 
 
 @pytest.mark.parametrize(

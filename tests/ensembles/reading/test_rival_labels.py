@@ -10,8 +10,13 @@ import pandas as pd
 import pytest
 
 from poqi.main import main
-from poqi_ensembles.kinds.checks import chance_of, warnings_about_accuracy, warnings_about_vote
-from tests.ensembles.helpers.read_files import refusal_of, report_on, vote_and_warnings
+from poqi_ensembles.kinds.checks import chance_of, warnings_about_accuracy
+from tests.ensembles.helpers.read_files import (
+    doubt_about,
+    doubt_of,
+    refusal_of,
+    report_on,
+)
 from tests.soaking import seed_range
 
 TRUE, OTHER = np.random.default_rng(0).integers(4, size=(2, 200))
@@ -35,7 +40,7 @@ def models(form="{}/logits", lead=2.5):
 
 
 def doubts(*words):
-    return [one for one in report_on(*words)["warnings"] if "are taken from" in one]
+    return [one for one in [doubt_of(*words)] if "are taken from" in one]
 
 
 def spoiled(count):
@@ -48,9 +53,9 @@ def spoiled(count):
 def test_folders_with_different_labels_under_one_name(own, are_named):
     labels = [save("a/labels", TRUE), save("b/labels", TRUE.astype("u1")), save("d/labels", own)]
     files = [*models(), *labels * are_named]
-    (warning,) = report_on(*files)["warnings"]
-    assert "from a/labels.npy, but they differ from d/labels.npy, so" in warning
-    assert warning.endswith("order; name the right file with --labels")
+    doubt = refusal_of(*files)
+    assert "from a/labels.npy, but they differ from d/labels.npy, so" in doubt
+    assert "order; name the right file with --labels" in doubt
     assert not doubts(*files, "--labels", labels[0])
     assert not doubts(*files, "--schema", f"labels={labels[0]}")
 
@@ -71,32 +76,6 @@ def test_named_labels_may_have_another_order_or_lack_samples(kind):
     labels.assign(label=WORDS[TRUE[::-1]]).to_csv("a/labels.csv", index=False)
     (warning,) = doubts(*command)
     assert "they differ from b/labels.csv" in warning
-    assert "fits the answers better" in warning
-
-
-@pytest.mark.parametrize("rival", ["a/val_labels", "c/cifar_targets2", "b/anything"])
-@pytest.mark.slow
-def test_the_file_that_fits_best_is_named_with_its_accuracy(rival):
-    files, right = models(), save(rival, TRUE)
-    save("a/test_labels", OTHER)
-    save(f"{rival}_noisy", spoiled(50))
-    (warning,) = doubts(*files)
-    new, old = (
-        100 * np.median(report_on(*files, *more)["accuracy"]["nodes"])
-        for more in (["--labels", right], [])
-    )
-    assert f"from a/test_labels.npy, but {right} fits the answers better" in warning
-    assert f"{new:.1f} % against {old:.1f} %" in warning
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(("mistakes", "is_named"), [(4, False), (5, True)])
-def test_a_lead_that_can_be_luck_is_not_named(mistakes, is_named):
-    models("runs/{}", lead=9)
-    save("runs/test_labels", spoiled(mistakes))
-    save("runs/val_labels", TRUE)
-    (warning,) = report_on("runs")["warnings"]
-    assert ("fits the answers better" in warning) == is_named
 
 
 @pytest.mark.slow
@@ -127,19 +106,6 @@ def test_a_second_file_of_true_labels_is_named_if_it_differs(names, other):
     assert f"from {first}, but there are other labels in {second}; name" in warning
 
 
-@pytest.mark.parametrize(("lead", "is_advised"), [(2.5, False), (0.55, False), (0, True)])
-@pytest.mark.slow
-def test_the_vote_is_not_advised_against_labels_that_beat_chance(lead, is_advised):
-    random, true = np.random.default_rng(0), np.arange(1000) % 4
-    shared = random.normal(size=(1000, 4)) + lead * np.eye(4)[true]
-    files = [save(name, shared + random.normal(0, 0.3, (1000, 4))) for name in "abcd"]
-    save("labels", true)
-    save("pseudo_labels", shared.argmax(axis=1))
-    (warning,) = doubts(*files)
-    assert "pseudo_labels.npy fits the answers better" in warning
-    assert ("--labels" in warning, "own vote" not in warning) == (is_advised, is_advised)
-
-
 @pytest.mark.parametrize(("field", "shuffled"), [("labels", 4), ("y_true", 4), ("y_true", 1)])
 @pytest.mark.parametrize("has_ids", [False, True])
 @pytest.mark.slow
@@ -150,7 +116,7 @@ def test_files_whose_own_labels_differ_may_be_in_different_orders(field, shuffle
         own = random.permutation(TRUE) if model < shuffled else TRUE
         logits = random.normal(size=(200, 4)) + 2.5 * np.eye(4)[own]
         np.savez("abcd"[model], logits=logits, **{field: own}, **ids)
-    said = refusal_of(".") if (field, shuffled) == ("y_true", 4) else report_on(".")["warnings"][0]
+    said = refusal_of(".")
     assert said.index("labels") < said.index("in different orders")
     assert ("name the samples" not in said) == has_ids
 
@@ -170,7 +136,7 @@ def test_predictions_are_no_rivals():
 def test_beside_numbers_the_other_files_are_only_named(capsys):
     for name in "a", "b", "c", "y_test", "y_val":
         save(f"runs/{name}", TRUE + ord(name[0]) / 7)
-    assert main(["evaluate", "--outputs", "runs", "--kind", "numbers"]) == 0
+    assert main(["evaluate", "--outputs", "runs", "--kind", "numbers"]) == 2
     assert "from runs/y_test.npy, and not from runs/y_val.npy" in capsys.readouterr().err
 
 
@@ -225,16 +191,20 @@ def test_one_answer_to_all_is_chance_unless_the_labels_hardly_vary():
         assert ("by chance" in verdict(0 * true, true, 2)) == is_named
 
 
+def is_doubted(votes, true):
+    table = {f"m{model}": own for model, own in enumerate(votes)} | {"y": true}
+    return "only by chance" in doubt_about(table, answer="m{model}", truth="y", missing=-1)
+
+
 @pytest.mark.parametrize(
     ("samples", "right", "is_named"),
     [(29, 14, False), (30, 19, True), (30, 20, False), (100, 61, True), (100, 62, False)],
 )
-def test_a_unanimous_vote_at_chance_is_named_from_30_labels(samples, right, is_named):
+def test_a_unanimous_vote_at_chance_stops_from_30_labels(samples, right, is_named):
     true = np.arange(110) % 2
     votes = np.tile(np.where(np.arange(110) < right, true, 1 - true), (3, 1))
     true[samples:] = -1
-    said = "".join(warnings_about_vote(votes, true, 2))
-    assert (f"only {right} of {samples} compared" in said, bool(said)) == (is_named, is_named)
+    assert is_doubted(votes, true) == is_named
 
 
 @pytest.mark.parametrize(("samples", "classes"), [(30, 4), (60, 2), (90, 10)])
@@ -245,19 +215,16 @@ def test_shifted_labels_are_named_only_if_the_models_agree(samples, classes):
         random = np.random.default_rng(seed)
         true, *noise = random.integers(classes, size=(6, samples))
         votes = np.where(random.random((5, samples)) < 0.75, true, noise)
-        assert not warnings_about_vote(votes, true, classes)
-        assert not warnings_about_vote(np.array(noise), true, classes)
-        named.append(bool(warnings_about_vote(votes, np.roll(true, 1), classes)))
+        assert not is_doubted(votes, true)
+        assert not is_doubted(np.array(noise), true)
+        named.append(bool(is_doubted(votes, np.roll(true, 1))))
     assert np.mean(named) > 0.9
 
 
 @pytest.mark.slow
-def test_the_vote_is_named_unless_all_models_are():
-    files = models()
-    labels = "--labels", save("shifted", np.roll(TRUE, 2))
-    (warning,) = report_on(*files, *labels, "--samples", 40)["warnings"]
-    assert warning.startswith("the models agree well")
-    (warning,) = report_on(*files, *labels)["warnings"]
+def test_labels_of_other_samples_stop_the_evaluation_until_they_are_trusted():
+    files = [*models(), "--labels", save("shifted", np.roll(TRUE, 2))]
+    for more in [], ["--samples", 40]:
+        assert "the models agree well" in refusal_of(*files, *more)
+    (warning,) = report_on(*files, "--schema", "trust_labels=true")["warnings"]
     assert "no more often than by chance" in warning
-    votes = {name: np.load(name).argmax(axis=1) for name in files}
-    assert "agree well" in vote_and_warnings({**votes, "y": OTHER}, truth="y")[1][0]

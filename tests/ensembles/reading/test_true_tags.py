@@ -4,7 +4,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from tests.ensembles.helpers.read_files import vote_and_warnings
+from tests.ensembles.helpers.read_files import doubt_about, vote_and_warnings
 
 TAGS = ["sun", "rain", "fog"]
 MARKS = (np.arange(24)[:, None] >> np.arange(3)) % 2
@@ -24,7 +24,7 @@ def save(answers, path):
 
 @pytest.fixture
 def read(tmp_path):
-    """Return a function that gives the share of right tags or None, and the warnings."""
+    """Return a function that gives the share of right tags or None, and the doubt or warnings."""
 
     def read(answers, truth, header=True, **options):
         truth.to_csv(tmp_path / "gold.csv", index=False, header=header)
@@ -32,9 +32,11 @@ def read(tmp_path):
             save(answers, tmp_path / name)
         schema = {"labels": "gold.csv", **options.pop("schema", {})}
         schema |= {"tags": "tags"} if isinstance(answers, list) else {}
-        vote, said = vote_and_warnings(tmp_path, kind="multilabel", schema=schema, **options)
+        options |= {"kind": "multilabel", "schema": schema}
+        doubt = doubt_about(tmp_path, **options)
+        vote, said = vote_and_warnings(tmp_path, trust_labels=bool(doubt), **options)
         share = None if vote.truth is None else (vote.labels == vote.truth)[vote.truth >= 0].mean()
-        return share, "".join(said)
+        return share, doubt + "".join(said)
 
     return read
 
@@ -58,7 +60,7 @@ def test_the_ids_0_and_1_are_no_tag(read):
 
 
 @pytest.mark.slow
-def test_shuffled_ids_beside_unnamed_samples_get_a_warning(read):
+def test_shuffled_ids_beside_unnamed_samples_are_doubted(read):
     shuffled = np.arange(24) * 5 % 24
     _, said = read(SCORES, TABLE.assign(id=shuffled))
     assert "its column id numbers them in another order" in said

@@ -2,6 +2,7 @@
 
 from collections import Counter
 from contextlib import suppress
+from functools import partial
 from itertools import product
 
 import numpy as np
@@ -9,10 +10,10 @@ import pandas as pd
 import pytest
 
 import poqi
-from poqi_ensembles.load import read
 from poqi_ensembles.reading.request import ReadRequest
 from poqi_ensembles.reading.schema import Schema
 from poqi_runner.errors import DataError
+from tests.ensembles.helpers.read_files import read_on_trust
 from tests.soaking import seed_range
 
 ROWS = np.arange(24)
@@ -48,7 +49,7 @@ def load(tmp_path):
         settings = Schema(
             kind=kind.replace("sets", "multilabel"), sample=() if is_guess else (key,)
         )
-        return read(paths[:3], ReadRequest(settings=settings, truth=paths[3], **options))
+        return read_on_trust(paths[:3], ReadRequest(settings=settings, truth=paths[3], **options))
 
     return load
 
@@ -121,7 +122,7 @@ def test_a_column_with_all_names_matches_the_rows(load, ids, columns):
         (ROWS, {"fold": ROWS % 12}, None),
     ],
 )
-def test_other_rows_go_by_position_with_a_warning_if_they_have_ids(load, ids, columns, doubted):
+def test_other_rows_go_by_position_with_a_doubt_if_they_have_ids(load, ids, columns, doubted):
     is_right, said = outcome(load(ids, prices(**columns)))
     assert is_right
     assert f"go by position, but its column {doubted} seems" in said if doubted else not said
@@ -143,7 +144,7 @@ def test_the_answers_are_not_the_ids(load):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["image_id", "photo"])
-def test_ids_in_the_place_of_the_answers_get_a_warning(load, name):
+def test_ids_in_the_place_of_the_answers_are_doubted(load, name):
     truth = pd.DataFrame({"cost": ROWS / 2, name: 7 * ROWS})[::-1]
     assert f"{name}, but it has the ids of the samples" in doubts_of(load(7 * ROWS, truth))
     assert "last column" not in doubts_of(load(7 * ROWS, truth, schemas=(Schema(truth="cost"),)))
@@ -153,13 +154,13 @@ def test_ids_in_the_place_of_the_answers_get_a_warning(load, name):
 @pytest.mark.slow_after_first
 @pytest.mark.parametrize("height", [5, len(ROWS)])
 @pytest.mark.parametrize(("name", "order"), [("ids", ROWS), ("ids", MIXED), ("files", MIXED)])
-def test_an_array_of_masks_in_another_order_gets_a_warning(name, order, height, tmp_path):
+def test_an_array_of_masks_in_another_order_is_doubted(name, order, height, tmp_path):
     masks = np.random.default_rng(0).integers(3, size=(len(ROWS), height, 6))
     for model in "ann", "bob", "eve":
         np.savez(tmp_path / model, ids=NAMES, masks=masks)
     np.savez(tmp_path / "gold", **{name: NAMES[order]}, age=MIXED, masks=masks[order])
     settings = Schema(kind="masks", answer=("masks",))
-    reading = read(tmp_path, ReadRequest(settings=settings, truth=tmp_path / "gold.npz"))
+    reading = read_on_trust(tmp_path, ReadRequest(settings=settings, truth=tmp_path / "gold.npz"))
     assert np.array_equal(reading.truth.values, masks) != bool(doubts_of(reading))
 
 
@@ -181,6 +182,7 @@ def test_further_rows_are_counted_but_not_those_of_cut_samples(load):
 @pytest.mark.slow
 def test_an_id_can_repeat_with_the_same_answer(load):
     rows, truth = [*ROWS, 3], prices(file=NAMES)
+    load = partial(load, schemas=(Schema(sample=("image_id",), number=("price",)),))
     assert outcome(load(NAMES, truth, rows=rows)) == (True, "")
     assert outcome(load(NAMES, truth.iloc[rows[::-1]])) == (True, "")
     different = truth.iloc[rows[::-1]].assign(price=np.arange(25) + 0.5)
@@ -193,7 +195,7 @@ def test_the_index_of_answers_in_python_has_ids_too(index, column, tmp_path):
     truth[::-1].to_csv(tmp_path / "gold.csv", index=False)
     answers = [truth.set_index(column)["price"].rename_axis(index)] * 3
     request = ReadRequest(settings=Schema(kind="numbers"), truth=tmp_path / "gold.csv")
-    assert outcome(read(answers, request)) == (True, "")
+    assert outcome(read_on_trust(answers, request)) == (True, "")
 
 
 @pytest.mark.slow
@@ -278,7 +280,7 @@ def test_shuffled_classes_under_other_ids_are_never_wrong_in_silence(ending, tmp
         else:
             getattr(truth, f"to_{ending}")(gold, index=False)
         with suppress(DataError):
-            reading = read(outputs, ReadRequest(truth=gold))
+            reading = read_on_trust(outputs, ReadRequest(truth=gold))
             is_by_position = true_classes(reading) == [*truth["label"]]
             assert is_by_position == ("but its column id seems" in doubts_of(reading))
             warned += is_by_position
@@ -292,7 +294,7 @@ def test_classes_beside_row_numbers_and_other_facts_get_no_warning(load):
 
 
 @pytest.mark.slow
-def test_classes_beside_most_of_the_ids_under_any_name_get_a_warning(load):
+def test_classes_beside_most_of_the_ids_under_any_name_are_doubted(load):
     truth = labels(snap=["other.jpg", *NAMES[:0:-1]])
     assert "its column snap seems to have ids" in doubts_of(load(NAMES, truth, "votes"))
 
@@ -312,7 +314,7 @@ def test_the_ids_of_unread_samples_are_not_called_unknown(tmp_path):
         scores = pd.DataFrame(0.1 + 0.7 * np.eye(3)[true], names, TAGS)
         scores.to_csv(tmp_path / f"{model}.csv", index_label="file")
     pd.DataFrame({"file": names, "label": true})[1:].to_csv(tmp_path / "gold.csv", index=False)
-    reading = read(tmp_path, ReadRequest(truth=tmp_path / "gold.csv", first=15))
+    reading = read_on_trust(tmp_path, ReadRequest(truth=tmp_path / "gold.csv", first=15))
     assert (reading.truth.values.tolist(), doubts_of(reading)) == ([-1, *true[1:15]], "")
 
 
@@ -342,7 +344,7 @@ def load_frames(tmp_path):
         paths = [tmp_path / f"{name}.csv" for name in ("ann", "bob", "eve", "gold")]
         for path, frame in zip(paths, [*outputs, truth], strict=True):
             frame.to_csv(path, index=False)
-        return read(paths[:3], ReadRequest(settings=Schema(**settings), truth=paths[3]))
+        return read_on_trust(paths[:3], ReadRequest(settings=Schema(**settings), truth=paths[3]))
 
     return load_frames
 
@@ -407,4 +409,4 @@ def test_a_file_that_is_only_guessed_to_be_the_truth_needs_all_samples(tmp_path)
         scores.to_csv(tmp_path / f"{model}.csv", index_label="file")
     for rows in 24, 23:
         labels(file=NAMES)[:rows].to_csv(tmp_path / "checked.csv", index=False)
-        assert (read(tmp_path, ReadRequest()).truth is not None) == (rows == 24)
+        assert (read_on_trust(tmp_path, ReadRequest()).truth is not None) == (rows == 24)

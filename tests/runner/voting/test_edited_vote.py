@@ -258,7 +258,7 @@ def test_the_classifier_follows_an_edit_and_warns(monkeypatch) -> None:
 def test_too_many_voters_are_refused_at_once(monkeypatch) -> None:
     edit(monkeypatch, *HARMLESS)
     with pytest.raises(ValueError, match=f"up to {MOST_NODES} voters, not {MOST_NODES + 1}"):
-        poqi.agree({f"m{model}": [0, 1] for model in range(MOST_NODES + 1)})
+        poqi.agree({f"m{model}": [0, 1] * 3 for model in range(MOST_NODES + 1)})
 
 
 @pytest.mark.slow

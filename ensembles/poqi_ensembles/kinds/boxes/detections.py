@@ -12,6 +12,7 @@ from poqi_ensembles.formats.coded import occurrences, text_of
 from poqi_ensembles.kinds.boxes.tables import as_corners
 from poqi_ensembles.reading.answers import MatchedAnswers
 from poqi_ensembles.reading.containers import as_cells
+from poqi_ensembles.reading.doubts import Doubt, topic_for
 from poqi_ensembles.reading.schema import FORMS
 from poqi_runner.errors import DataError
 
@@ -97,7 +98,10 @@ def read_boxes(matched: MatchedAnswers) -> BoxAnswers:
     if 2 * len(misread) >= len(models):
         raise DataError(misread[0])
     models = _spelled_alike(models)
-    return BoxAnswers(models, matched.samples, (*warnings, *_warnings_about_names(models)))
+    remarks = [*_warnings_about_names(models)]
+    topic = topic_for(len({name for name, _ in remarks}) * (len(models) > 2), len(models))
+    strangers = (Doubt(f"{name} {remark}", topic=topic) for name, remark in remarks)
+    return BoxAnswers(models, matched.samples, (*warnings, *strangers))
 
 
 def _spelled_alike(models: Mapping[str, list[Detected]]) -> dict[str, list[Detected]]:
@@ -223,8 +227,8 @@ def _class(label: object) -> Hashable:
     return int(label) if is_whole else label
 
 
-def _warnings_about_names(models: Mapping[str, Sequence[Detected]]) -> Iterator[str]:
-    """Yield a warning for each model that shares no picture, or no class, with the others."""
+def _warnings_about_names(models: Mapping[str, Sequence[Detected]]) -> Iterator[tuple[str, str]]:
+    """Yield each model that shares no picture, or no class, with the others, and a remark."""
     pictures = {
         name: {index for index, detected in enumerate(own) if detected.labels}
         for name, own in models.items()
@@ -240,9 +244,12 @@ def _warnings_about_names(models: Mapping[str, Sequence[Detected]]) -> Iterator[
         if len(pictures[name]) > 1 and all(
             pictures[name].isdisjoint(pictures[other]) for other in others
         ):
-            yield f"{name} has no image in common with the other models; name them alike"
+            yield name, "has no image in common with the other models; name them alike"
         if all(own.isdisjoint(classes[other]) for other in others):
             yield (
-                f"{name} has no class in common with the other models: it names {min(own)}, and "
-                f"they name {min(classes[others[0]])}"
+                name,
+                (
+                    f"has no class in common with the other models: it names {min(own)}, and "
+                    f"they name {min(classes[others[0]])}"
+                ),
             )

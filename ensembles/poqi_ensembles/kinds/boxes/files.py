@@ -54,7 +54,7 @@ def boxes_in_files(
         )
     boxes = boxes_in_tables({name: models[name] for name in chosen}, _form(request), named)
     true = None if files.truth is None else files.truth.path
-    warnings += files.warnings_about_spare_labels()
+    warnings += files.doubts_about_spare_labels()
     return boxes._replace(warnings=(*files.warnings, *warnings, *boxes.warnings)), true
 
 

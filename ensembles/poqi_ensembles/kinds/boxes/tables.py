@@ -17,10 +17,11 @@ from poqi_common.output import AGREEING_MODELS
 from poqi_core.protocols.rules import most_faults
 from poqi_ensembles.formats.cells import to_numbers
 from poqi_ensembles.formats.table import Column, Table
+from poqi_ensembles.reading.doubts import Doubt, topic_for
 from poqi_ensembles.reading.names import ColumnRole, role_by_name, words_of
 from poqi_ensembles.reading.schema import FORMS
 from poqi_runner.arrays import AnyArray
-from poqi_runner.errors import DataError
+from poqi_runner.errors import DataError, setting
 
 _PICTURES = re.compile(r"(image|img|picture|photo|frame|file) ?(ids?|names?|path|file|nr|number)?")
 """Pattern for names of columns that say in which picture a detector found a box."""
@@ -214,7 +215,7 @@ def _with_columns(
 
 
 def _usual_form(tables: Sequence[tuple[Table, BoxColumns]]) -> tuple[str, list[str]]:
-    """Return the format of most tables, and a warning for each one that does not tell its own.
+    """Return the format of most tables, and a doubt about each that does not tell its own.
 
     Raises:
         DataError: half of the tables do not tell it.
@@ -224,7 +225,9 @@ def _usual_form(tables: Sequence[tuple[Table, BoxColumns]]) -> tuple[str, list[s
         raise _ambiguous(*doubtful[0])
     forms = [own.form for _, own in tables if own.form]
     usual = max(forms, key=forms.count)
-    return usual, [f"{table.path} is read as {usual}, like most files" for table, _ in doubtful]
+    remark = f"is read as {usual}, like most files; to confirm that, use {setting('kind', usual)}"
+    topic = topic_for(len(doubtful), len(tables))
+    return usual, [Doubt(f"{table.path} {remark}", topic=topic) for table, _ in doubtful]
 
 
 def _for_all_pictures(

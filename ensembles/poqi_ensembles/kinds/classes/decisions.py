@@ -1,4 +1,4 @@
-"""Warn if a model's scores vote, although its table also has a decision that differs from them.
+"""Doubt that a model's scores vote, if its table also has a decision that differs from them.
 
 For example, a model for a rare class decides at a probability of 0.2, and its scores at 0.5.
 """
@@ -6,7 +6,6 @@ For example, a model for a rare class decides at a probability of 0.2, and its s
 import re
 from collections import Counter
 from collections.abc import Iterator, Sequence
-from pathlib import Path
 
 import numpy as np
 
@@ -16,7 +15,7 @@ from poqi_ensembles.kinds.encoding import Encoding
 from poqi_ensembles.kinds.truth import TrueLabels, TruthSearch, about_other_orders
 from poqi_ensembles.reading.align import column_beside
 from poqi_ensembles.reading.answers import ModelAnswers
-from poqi_ensembles.reading.file_patterns import without_needless_ignores
+from poqi_ensembles.reading.doubts import Doubt, Rival
 from poqi_ensembles.reading.names import (
     ANSWERS,
     SCORES,
@@ -24,13 +23,13 @@ from poqi_ensembles.reading.names import (
     called_true,
     describes_answers,
     has_word_for_truth,
+    is_variant,
     role_by_name,
     words_of,
 )
 from poqi_ensembles.reading.paths import path_of
-from poqi_ensembles.reading.schema import Schema, as_argument
+from poqi_ensembles.reading.schema import Schema
 from poqi_ensembles.reading.spelling import classes_of_labels
-from poqi_runner.errors import setting
 from poqi_runner.votes import NodeAnswers, SparseVotes
 
 _MOST_FIELDS = 200
@@ -43,7 +42,7 @@ _MOST_COMPARED = 100
 def warnings_about_decisions(
     job: Encoding, search: TruthSearch, answers: NodeAnswers, classes: int, truth: TrueLabels | None
 ) -> Iterator[str]:
-    """Yield a warning if unused fields have the models' decisions, and the votes are others."""
+    """Doubt the votes if unused fields have other decisions; ``pred_ema`` is meant to differ."""
     used = search.used
     models = [model for model in job.complaints.usable(job.models) if model.role == "scores"]
     fields = [name for name, key in used.items() if not key and _is_called_a_decision(name)]
@@ -67,36 +66,16 @@ def warnings_about_decisions(
     if not dropped:
         return
     names, voters = [*dict.fromkeys(dropped.values())], first_of([*dropped], 5)
-    is_one_field = len(names) == 1 and not are_side_by_side
-    remedy = (
-        as_argument(_schema_for(names[0], search, truth)) if is_one_field else setting("answer")
-    )
-    if truth is None and (labels := called_true(names)):
-        yield (
-            f"the field {labels[0]} differs between the models, and from the scores of {voters}, "
-            f"which vote; if it has the true labels, {about_other_orders(search)}; if it has the "
-            f"models' decisions, let them vote with {remedy}"
-        )
-    else:
-        yield (
-            f"the scores of {voters} vote, but the decisions in {first_of(names, 5)} differ from "
-            f"them, as with a tuned threshold; to let the decisions vote, use {remedy}"
-        )
-
-
-def _schema_for(field: str, search: TruthSearch, truth: TrueLabels | None) -> Schema:
-    """Return the keys that let a field vote.  They end the guess, so they repeat what it found."""
-    guess, files = search.schema, search.files
-    schema = Schema(sample=guess.sample, model=guess.model, answer=(path_of(field),))
-    if len(files.tables) > len(search.models):  # Some tables are parts of a model, or no model.
-        schema = schema._replace(files=guess.files, sheet=guess.sheet, ignore=(*files.left_out,))
-        schema = without_needless_ignores(schema, files)
-    said = search.request.parts[0]
-    if truth is None or search.request.truth or said.truth or said.labels:
-        return schema
-    if any(truth.path == (model.path or Path(model.name)) for model in search.models):
-        return schema._replace(truth=path_of(truth.column))
-    return schema._replace(labels=files.place_of(truth.path))
+    remark = f"the decisions in {first_of(names, 5)} differ from the scores of {voters}, which vote"
+    if all(map(is_variant, names)):
+        yield remark
+        return
+    if (labels := called_true(names)) and truth is None:
+        remark += f"; if {labels[0]} has the true labels, {about_other_orders(search)}"
+    rival = Rival("if the decisions vote", keys=Schema(kind="votes"), usecols=(*names,))
+    beside = column_beside(models, job.axis, path_of(labels[0])) if labels and truth else None
+    is_outdated_copy = beside is not None and 2 * len(beside[1]) <= len(models)
+    yield Doubt(remark, [Rival("as guessed"), rival] if is_outdated_copy else [rival])
 
 
 def _is_called_a_decision(name: str) -> bool:
@@ -136,6 +115,9 @@ def _differs(
     votes = answers.labels[number, samples]
     has_both = (votes >= 0) & np.array([*map(bool, texts)])[codes]
     samples, codes, votes = samples[has_both], codes[has_both], votes[has_both]
+    pairs = np.unique(votes * len(texts) + codes)
+    if 1 < len(np.unique(codes)) < len(pairs) == len(np.unique(votes)):
+        return False  # The field groups the classes, as is_pet does.
     names = [*map(text_of, answers.classes or range(classes))]
     meant = classes_of_decisions(codes, texts, votes, names)
     differing = samples[meant != votes][:_MOST_COMPARED]

@@ -187,24 +187,17 @@ def _check_for_tags(doubtful: Sequence[ModelAnswers], job: Encoding) -> None:
 
 
 def _check_for_numbers(with_logits: Sequence[ModelAnswers], job: Encoding) -> None:
-    """Warn if most models give one logit for each sample, which could also be a measurement.
+    """Check that most lists from Python do not have one logit, or measurement, for each sample.
 
     Raises:
-        DataError: the numbers come from Python, and not from files.
+        OneNumberError: they do.
     """
     margins = [model for model in with_logits if model.array.shape[-1] == 1]
-    if job.kind or 2 * len(margins) <= len(job.models):
-        return
-    doubt = f"{margins[0].title} {ONE_NUMBER}, not all from 0 to 1"
-    if margins[0].path is None:
+    if not job.kind and 2 * len(margins) > len(job.models) and margins[0].path is None:
         raise OneNumberError(
-            f"{doubt}; use {setting('kind', 'logits')} if they are scores of the second of two "
-            "classes"
+            f"{margins[0].title} {ONE_NUMBER}, not all from 0 to 1; use "
+            f"{setting('kind', 'logits')} if they are scores of the second of two classes"
         )
-    job.complaints.warn(
-        f"{doubt}, which is read as the logit of the second of two classes; to agree on the "
-        f"numbers themselves, use {setting('kind', 'numbers')}"
-    )
 
 
 def _like_most(

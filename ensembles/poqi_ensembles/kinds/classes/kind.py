@@ -15,9 +15,8 @@ from poqi_ensembles.formats.coded import Indices
 from poqi_ensembles.kinds.aligned import AlignedAnswers
 from poqi_ensembles.kinds.checks import (
     agreeing_by_chance,
+    doubt_about_numbers,
     warnings_about_accuracy,
-    warnings_about_numbers,
-    warnings_about_vote,
 )
 from poqi_ensembles.kinds.classes.decisions import warnings_about_decisions
 from poqi_ensembles.kinds.classes.encoding import Encoded, encoded
@@ -37,9 +36,6 @@ from poqi_runner.votes import SparseVotes
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.weights import weights_of
 
-_ORDER_OF_LABELS = "; do outputs and labels have the same order?"
-"""End of the warning about a model that is right only by chance."""
-
 
 def read(aligned: AlignedAnswers) -> LoadedAnswers:
     """Encode votes and scores, and the true labels."""
@@ -54,8 +50,8 @@ def read(aligned: AlignedAnswers) -> LoadedAnswers:
     if aligned.has_schema and not isinstance(votes, SparseVotes):
         encoding = _without_other_orders(job, encoding, votes)
     answers, kinds, count, ordered = encoding
-    if not (kinds or job.kind or job.classes):
-        job.complaints.warn(*warnings_about_numbers(answers))
+    if not (kinds or job.kind or job.classes) and (doubt := doubt_about_numbers(answers)):
+        job.complaints.warn(doubt)
     count = count or max(
         2, 1 + int((votes.label if isinstance(votes, SparseVotes) else votes).max(initial=0))
     )
@@ -138,10 +134,8 @@ def warnings_about_models(reading: LoadedAnswers) -> tuple[str, ...]:
     """Return warnings about unclear texts, and about models that seem to swap classes or guess."""
     answers, truth = reading.answers, reading.truth
     unread = (about_unread(answers.unreadable),) if answers.unreadable else ()
-    if truth is None:
+    if truth is None or isinstance(answers.votes, SparseVotes):
         return unread
-    if isinstance(answers.votes, SparseVotes):
-        return (*unread, *warnings_about_vote(answers.votes, truth.values, reading.classes))
     # Among the many voters who answer few samples, some would be wrong by bad luck.
     is_answered = answers.votes != ABSTAINS
     with_same_gaps: dict[bytes, list[int]] = {}
@@ -149,38 +143,14 @@ def warnings_about_models(reading: LoadedAnswers) -> tuple[str, ...]:
         with_same_gaps.setdefault(is_answered[model].tobytes(), []).append(model)
     warnings: list[str] = []
     values, classes = truth.values, reading.classes
-    labels: list[int] = []
-    if truth.is_counted_from_1:
-        labels = [*range(1, classes + 1)]
-        as_in_svhn = np.where(values == ABSTAINS, ABSTAINS, (values + 1) % classes)
-        if _count_right(answers.votes, as_in_svhn) > 2 * _count_right(answers.votes, values):
-            warnings.append(
-                f"{reading.renumbering}, but the models fit far better if label {classes} means "
-                f"class 0, as in SVHN; if it does, the accuracies are wrong: write 0 for {classes} "
-                "in the true labels"
-            )
-            # The models are not to blame for what the renumbering has done.
-            values, labels = as_in_svhn, [classes, *range(1, classes)]
+    labels = range(1, classes + 1) if truth.is_counted_from_1 else ()
     for models in with_same_gaps.values():
         names = [reading.names[model] for model in models]
         true = np.where(is_answered[models[0]], values, ABSTAINS)
         warnings += warnings_about_accuracy(
             names, answers.votes[models], true, classes, answers.classes, label_names=labels
         )
-    about_vote = warnings_about_vote(
-        answers.votes, values, classes, models_are_named=bool(warnings)
-    )
-    warnings += [warning + truth.other_order for warning in about_vote]
-    if truth.other_order:
-        warnings = [warning.replace(_ORDER_OF_LABELS, truth.other_order) for warning in warnings]
-    elif answers.key_columns or any(schema.sample for schema in reading.schemas):
-        warnings = [warning.removesuffix(_ORDER_OF_LABELS) for warning in warnings]
     return (*unread, *warnings)
-
-
-def _count_right(votes: Indices, truth: Indices) -> float:
-    """Return the median number of a model's right answers, which a few liars cannot sway."""
-    return float(np.median(((votes == truth) & (truth != ABSTAINS)).sum(axis=1)))
 
 
 def _completed(result: Agreement, reading: LoadedAnswers, rules: Rules) -> Agreement:

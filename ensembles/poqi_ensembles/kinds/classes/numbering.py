@@ -10,6 +10,7 @@ from collections.abc import Hashable, Iterable, Mapping, Sequence
 from difflib import get_close_matches
 from itertools import chain
 from typing import NamedTuple, TypeAlias, cast
+from unicodedata import decomposition, normalize
 
 import numpy as np
 
@@ -20,6 +21,7 @@ from poqi_core.protocols.rules import most_faults
 from poqi_ensembles.formats.cells import is_number_or_missing
 from poqi_ensembles.formats.coded import Coded, Indices, text_of
 from poqi_ensembles.reading.answers import Complaints, ModelAnswers, most, usual
+from poqi_ensembles.reading.doubts import Doubt
 from poqi_ensembles.reading.spelling import are_consecutive_in_any_order, classes_of_labels
 from poqi_runner.errors import DataError, setting
 
@@ -201,11 +203,12 @@ def _in_own_classes(
     names = tuple(_usual_spelling(spellings[key]) for key in order)
     if len(models) > 1 and all(counts.total() == 1 for counts in spellings.values()):
         if len(names) > max(len(models), sum(one.rows for one in models) / 2):
-            warnings += (
+            doubt = (
                 "no two models ever give the same answer; if they answer in free text, use "
                 f"{setting('kind', 'texts')}, or list the possible answers with "
-                f"{setting('options')}",
+                f"{setting('options')}"
             )
+            warnings += (Doubt(doubt),)
     complaints.warn(*(warnings or _like_free_texts([*map(str, names)])))
     numbers = {key: number for number, key in enumerate(order)}
     return {text: numbers[key] for text, key in keys.items()}, names
@@ -235,14 +238,28 @@ def _as_numbers(
     return numbers
 
 
+def _fold(text: str) -> str:
+    """Drop what only a keyboard chooses: case, width, and how accents are coded."""
+    if text.isascii():
+        return text.lower()
+    # Other compatible characters have a meaning of their own, as in 2² beside 22.
+    forms = ("<wide>", "<narrow>", "<noBreak>")
+    plain = (
+        normalize("NFKC", one) if decomposition(one).startswith(forms) else one for one in text
+    )
+    return normalize(
+        "NFC", "".join(one for one in plain if one != "\N{ZERO WIDTH SPACE}").casefold()
+    )
+
+
 def _keys(said: Mapping[str, _Said]) -> tuple[dict[str, str], tuple[str, ...]]:
-    """Merge votes that differ only in case, unless more models use both spellings than may lie.
+    """Merge votes that differ only in form, unless more models use both spellings than may lie.
 
     Returns:
         ``(keys, warnings)``: a dict from each vote to its canonical spelling, and a warning if two
         spellings stay apart.
     """
-    keys = {text: text.casefold() for text in chain(*said.values())}
+    keys = {text: _fold(text) for text in chain(*said.values())}
     if any(type(value) is bool for own in said.values() for value in own.values()):
         keys |= {text: key for text, key in (("0", "false"), ("1", "true")) if text in keys}
     both: dict[str, list[tuple[str, str, str]]] = {}
@@ -253,8 +270,10 @@ def _keys(said: Mapping[str, _Said]) -> tuple[dict[str, str], tuple[str, ...]]:
             both.setdefault(key, []).append((name, first[key], text))
     apart = {key: users[0] for key, users in both.items() if len(users) > most_faults(len(said))}
     warnings = [
-        f"{name} answers {one!r} and {other!r}, which count as different answers; to ignore the "
-        f"spelling, use {setting('kind', 'texts')}"
+        Doubt(
+            f"{name} answers {one!r} and {other!r}, which count as different answers; to ignore "
+            f"the spelling, use {setting('kind', 'texts')}"
+        )
         for name, one, other in apart.values()
     ]
     return {text: text if key in apart else key for text, key in keys.items()}, (*warnings[:1],)
@@ -289,14 +308,15 @@ def _check_common_names(
 
 
 def _like_free_texts(answers: Sequence[str]) -> tuple[str, ...]:
-    """Return a warning if one vote is another with a sentence around it."""
+    """Return a doubt if one vote is another with a sentence around it."""
     every = {*answers}
     for text in answers:
         if is_sentence(text) and {*re.findall(r"\w+", text)} & every - {text}:
-            return (
+            doubt = (
                 f"{text[:60]!r} counts as an answer of its own; if it means one of the other "
-                f"answers, list the possible answers with {setting('options')}",
+                f"answers, list the possible answers with {setting('options')}"
             )
+            return (Doubt(doubt),)
     return ()
 
 

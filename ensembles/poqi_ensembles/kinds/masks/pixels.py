@@ -23,6 +23,7 @@ from poqi_core.messages.prediction import ABSTAINS
 from poqi_ensembles.kinds.classes.scores import axes_of_probabilities, with_classes_last
 from poqi_ensembles.reading.answers import MatchedAnswers
 from poqi_ensembles.reading.containers import as_cells
+from poqi_ensembles.reading.doubts import Doubt, topic_for
 from poqi_ensembles.reading.folders import in_natural_order
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError, naming_lack_of_memory
@@ -183,18 +184,21 @@ def split_pixels(pixels: NDArray[_Pixel], shapes: Sequence[Shape]) -> Iterator[N
 def without_ignored(answers: NodeAnswers) -> NodeAnswers:
     """Let each model abstain at the pixels that it marks as ignored; this changes the votes.
 
-    There is a warning if the foreground is 1 for some models, and 255 for others.
+    There is a doubt if the foreground is 1 for some models, and 255 for others.
     """
     if answers.scores is not None or len(answers.classes) > IGNORED:
         return answers
-    highest = set()
+    highest = Counter[int]()
     for own in answers.labels:
         if _has_ignored(own):
             own[own == IGNORED] = ABSTAINS
-        highest.add(int(own.max()))
-    if not {1, IGNORED} <= highest:
+        highest[int(own.max())] += 1
+    if not (fewer := min(highest[1], highest[IGNORED])):
         return answers
-    warning = "the foreground is 1 for some models and 255 for others, which are different classes"
+    warning = Doubt(
+        "the foreground is 1 for some models and 255 for others; save all masks with one of them",
+        topic=topic_for(fewer, highest.total()),
+    )
     return answers._replace(warnings=(*answers.warnings, warning))
 
 

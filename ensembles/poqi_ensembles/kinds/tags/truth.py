@@ -15,6 +15,7 @@ from poqi_ensembles.formats.table import Column, Table
 from poqi_ensembles.kinds.aligned import AlignedAnswers, TrueAnswers
 from poqi_ensembles.kinds.match_key import find_id_column
 from poqi_ensembles.reading.answers import most
+from poqi_ensembles.reading.doubts import about_labels
 from poqi_ensembles.reading.names import names_samples
 from poqi_ensembles.reading.paths import path_of
 from poqi_runner.errors import setting
@@ -108,8 +109,10 @@ def _match_columns(
         wanted = {*map(text_of, job.classes), *tags} if job.classes else {*columns}
         if missed := [name for name in columns if name not in tags and not job.classes]:
             job.complaints.warn(
-                f"no model gives the true tags {first_of(missed, _SHOWN)}; if these columns are "
-                f"not tags, name all tags with {setting('classes')}"
+                about_labels(
+                    f"no model gives the true tags {first_of(missed, _SHOWN)}; if these columns "
+                    f"are not tags, name all tags with {setting('classes')}"
+                )
             )
         return {name: name for name in columns if name in wanted}
     if is_named and len(shared) == len(tags):
@@ -140,7 +143,7 @@ def _select_last_column(
     marks: Mapping[str, Column],
     tags: Sequence[str],
 ) -> TrueAnswers | None:
-    """Select the last column if it has a tag in each cell, and warn of the unused ``columns``."""
+    """Select the last column if it has a tag in each cell, and doubt the unused ``columns``."""
     last = table.columns[-1]
     with_tags = [one for one in columns if _has_any(tags, one.texts.values)]
     is_one_of_marks = last.name in marks and len(marks) > 1
@@ -148,9 +151,11 @@ def _select_last_column(
     if not is_used or len(with_tags) > 1 or len(marks) > 1:
         unused = [path_of(one.name) for one in columns if not (is_used and one is last)]
         aligned.job.complaints.warn(
-            f"these columns of {table.path} are not used: {first_of(unused, _SHOWN)}; the models "
-            f"have {counted(len(tags), 'tag')}, called {first_of(tags, 5)}; give a column of 0 and "
-            f"1 for each, and name them in the models' order with {setting('classes')}, or name "
-            f"one column of lists with {setting('truth')}"
+            about_labels(
+                f"these columns of {table.path} are not used: {first_of(unused, _SHOWN)}; the "
+                f"models have {counted(len(tags), 'tag')}, called {first_of(tags, 5)}; give a "
+                "column of 0 and 1 for each, and name them in the models' order with "
+                f"{setting('classes')}, or name one column of lists with {setting('truth')}"
+            )
         )
     return aligned.truth_as_model(table, "tags") if is_used else None

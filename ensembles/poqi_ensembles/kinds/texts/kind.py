@@ -17,9 +17,9 @@ from poqi_ensembles.formats.coded import text_of
 from poqi_ensembles.kinds.aligned import AlignedAnswers
 from poqi_ensembles.kinds.classes.kind import compare, vote, write
 from poqi_ensembles.kinds.encoding import matched
-from poqi_ensembles.kinds.missing_marks import find_marks, warnings_about_marks
+from poqi_ensembles.kinds.missing_marks import doubts_about_marks, find_marks
 from poqi_ensembles.kinds.outputs import LoadedAnswers
-from poqi_ensembles.kinds.texts.lost_classes import warnings_about_lost_classes
+from poqi_ensembles.kinds.texts.lost_classes import doubts_about_lost_classes
 from poqi_ensembles.kinds.texts.options import match_option
 from poqi_ensembles.kinds.texts.statements import TEXT_TYPES, Statement, TextType, read_text
 from poqi_ensembles.kinds.truth import Known, true_labels
@@ -66,7 +66,7 @@ def read(aligned: AlignedAnswers) -> LoadedAnswers:
         repeated = [text for text, count in Counter(filter(None, true)).items() if count > 1]
         voted = np.unique(answers.labels[answers.labels >= 0]).tolist()
         given = [*map(text_of, (*job.classes, *(answers.classes[one] for one in voted)))]
-        job.complaints.warn(*warnings_about_marks(truth.path, find_marks(repeated, given)))
+        job.complaints.warn(*doubts_about_marks(truth.path, find_marks(repeated, given)))
     answers = answers._replace(classes=classes)
     return LoadedAnswers(answers, aligned.sources("votes"), len(classes), truth, "texts")
 
@@ -131,7 +131,7 @@ def _votes_of(
         lists = _option_lists(options, matched.samples or range(len(texts[0])))
         *stated, true_read = _options_named([*texts, true], lists, match or match_option)
         classes = tuple(dict.fromkeys(chain.from_iterable(lists)))
-        one_sided = [*warnings_about_lost_classes([*nodes], texts, stated, lists)]
+        one_sided = [*doubts_about_lost_classes([*nodes], texts, stated, lists)]
     else:
         one_sided = []
         *stated, true_read = _answers_stated([*texts, true], text_type)

@@ -1,4 +1,4 @@
-"""Warn if the replies that mention one class have no vote, while those of another have.
+"""Doubt a vote in which the replies that mention one class are lost, unlike those of another.
 
 The zero in ``Negative: 0`` is read as a denial, so ``Positive: 1`` would win every vote.
 """
@@ -8,19 +8,20 @@ from collections.abc import Iterator, Sequence
 from functools import cache
 
 from poqi_ensembles.kinds.texts.options import mentioned_option
+from poqi_ensembles.reading.doubts import Doubt
 from poqi_runner.errors import setting
 
 _FEWEST_LOST, _LEAST_SHARE = 2, 0.25
 """A class is lost if this many of the replies that mention it have no vote, and this share."""
 
 
-def warnings_about_lost_classes(
+def doubts_about_lost_classes(
     names: Sequence[str],
     texts: Sequence[Sequence[str | None]],
     votes: Sequence[Sequence[str | None]],
     options: Sequence[tuple[str, ...]],
 ) -> Iterator[str]:
-    """Yield a warning if all models together, or else one of them, lose a class.
+    """Yield a doubt if all models together, or else one of them, lose a class.
 
     ``texts`` and ``votes`` have a row for each model, and ``options`` an entry for each question.
     """
@@ -40,9 +41,11 @@ def warnings_about_lost_classes(
     for whose, (lost, kept) in ({"": (all_lost, all_kept)} | counts).items():
         if (option := _lost_class(lost, kept)) is not None:
             yield (
-                f"{lost[option]:,} of the {lost[option] + kept[option]:,} replies{whose} that "
-                f"mention {option!r} have no vote, such as {examples[whose, option][-200:]!r}, "
-                f"which tilts the vote; {setting('extract', 'REGEX')} says where a verdict is"
+                Doubt(
+                    f"{lost[option]:,} of the {lost[option] + kept[option]:,} replies{whose} that "
+                    f"mention {option!r} have no vote, such as {examples[whose, option][-200:]!r}, "
+                    f"which tilts the vote; {setting('extract', 'REGEX')} says where a verdict is"
+                )
             )
             return
 

@@ -1,4 +1,4 @@
-"""Warnings that the rows of true answers may have met the wrong samples."""
+"""Doubts that the rows of true answers may have met the wrong samples."""
 
 import re
 from collections.abc import Collection, Sequence
@@ -10,6 +10,7 @@ from poqi_ensembles.formats.table import Column, Table
 from poqi_ensembles.kinds.match_key import advise_on_match
 from poqi_ensembles.kinds.output_samples import OutputSamples, are_row_numbers, counts_rows
 from poqi_ensembles.kinds.truth_rows import are_shuffled_numbers
+from poqi_ensembles.reading.doubts import about_labels
 from poqi_ensembles.reading.names import names_samples
 from poqi_ensembles.reading.paths import path_of
 from poqi_ensembles.reading.spelling import samples_in_common
@@ -21,26 +22,28 @@ _FEWEST_CODES = 10
 """Number of rows from which different words in each suggest ids, and not labels."""
 
 
-def warnings_about_position(
+def doubts_about_position(
     table: Table, others: Sequence[Column], outputs: OutputSamples
 ) -> list[str]:
-    """Return a warning if true answers go by position, although the columns ``others`` have ids."""
+    """Return a doubt if true answers go by position, although the columns ``others`` have ids."""
     if not (doubt := _doubt_about_position(others, outputs)):
         return []
     advice = advise_on_match(table, others, outputs)
-    return [f"the rows of {table.path} go by position, but its column {doubt}{advice}"]
+    return [
+        about_labels(f"the rows of {table.path} go by position, but its column {doubt}{advice}")
+    ]
 
 
-def warnings_about_unmatched_ids(
+def doubts_about_unmatched_ids(
     table: Table, labels: Collection[str], outputs: OutputSamples
 ) -> list[str]:
-    """Return a warning if classes in the columns ``labels`` go by position, beside other ids."""
+    """Return a doubt if classes in the columns ``labels`` go by position, beside other ids."""
     others = [
         column
         for name, column in table.scalars.items()
         if name not in labels and not are_row_numbers(as_text(column.cells))
     ]
-    return warnings_about_position(table, others, outputs)
+    return doubts_about_position(table, others, outputs)
 
 
 def _doubt_about_position(columns: Sequence[Column], outputs: OutputSamples) -> str:
@@ -100,23 +103,25 @@ def _are_codes(cells: Sequence[str]) -> bool:
     return is_distinct and not any(re.search(r"\s|^[-+.,\de]*$", cell) for cell in cells)
 
 
-def warnings_about_last_column(table: Table, outputs: OutputSamples) -> list[str]:
-    """Return a warning if the last of several columns, which is read as the answers, has ids."""
+def doubts_about_last_column(table: Table, outputs: OutputSamples) -> list[str]:
+    """Return a doubt if the last of several columns, which is read as the answers, has ids."""
     *others, last = table.columns
     if not (others and last.name in table.scalars and outputs.has_ids()):
         return []
     if not {*outputs.list_names()} <= {*last.texts.values}:
         return []
     return [
-        f"the true answers are taken from the last column of {table.path}, {last.name}, but it "
-        f"has the ids of the samples; name the right column with {setting('truth')}"
+        about_labels(
+            f"the true answers are taken from the last column of {table.path}, {last.name}, but it "
+            f"has the ids of the samples; name the right column with {setting('truth')}"
+        )
     ]
 
 
-def warnings_about_unread_ids(
+def doubts_about_unread_ids(
     table: Table, others: Sequence[Column], outputs: OutputSamples
 ) -> list[str]:
-    """Return a warning if arrays of masks have ids beside them, and the true ones have others.
+    """Return a doubt if arrays of masks have ids beside them, and the true ones have others.
 
     ``others`` are the columns of the table that no schema uses.
     """
@@ -138,6 +143,10 @@ def warnings_about_unread_ids(
             is_doubtful |= 2 * min(len({*ours}), len({*theirs})) > outputs.total
     start = f"the masks in {table.path} go by position, but its"
     if is_doubtful and not is_confirmed:
-        return [f"{start} ids differ from the outputs' row by row; save both in the same order"]
+        return [
+            about_labels(
+                f"{start} ids differ from the outputs' row by row; save both in the same order"
+            )
+        ]
     doubt = _doubt_about_position(others, outputs)
-    return [f"{start} column {doubt}"] if doubt else []
+    return [about_labels(f"{start} column {doubt}")] if doubt else []
