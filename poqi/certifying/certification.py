@@ -42,7 +42,7 @@ from poqi_ensembles.kinds.outputs import LabelledScores
 from poqi_ensembles.protocol_names import name_profile
 from poqi_ensembles.report.page import ShortAnswer
 from poqi_runner.errors import setting
-from poqi_runner.voting.accuracy import accuracy_of_models
+from poqi_runner.voting.accuracy_weights import AccuracyWeights
 from poqi_runner.voting.decisions import Gate, decide
 from poqi_runner.voting.edited_vote import decide_by_nodes
 from poqi_runner.voting.rules import Rules
@@ -374,7 +374,7 @@ def _worst_cases(
 def certify_aggregations(scenario: AttackScenario) -> dict[str, Method]:
     """Return the baselines, in which each node aggregates what it has received, by their names."""
     truth = scenario.outputs.truth
-    weights = np.nan_to_num(accuracy_of_models(scenario.outputs.votes, truth, is_truth=True))
+    weights = AccuracyWeights(scenario.outputs.votes, truth)
     return {
         "majority voting": scenario.margins.harm_of_majority,
         AVERAGE: partial(harm_of_average, scenario.outputs.vectors, weights, truth),

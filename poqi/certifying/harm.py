@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.arrays import row_slices
+from poqi_runner.voting.accuracy_weights import AccuracyWeights
 from poqi_runner.voting.decisions import ROUNDING
 from poqi_runner.voting.tally import Integers
 from poqi_runner.voting.weights import Floats
@@ -111,7 +112,9 @@ class Margins:
         return self._counts - sum(self._votes[model] == self._labels for model in liars), 0
 
 
-def harm_of_average(vectors: Floats, weights: Floats, truth: Integers, liars: Liars) -> Harm:
+def harm_of_average(
+    vectors: Floats, weights: AccuracyWeights, truth: Integers, liars: Liars
+) -> Harm:
     """Return the harm if each honest node takes a weighted average of what it has received.
 
     Liars are restricted to probability vectors; otherwise a single one could make any class win.
@@ -119,16 +122,16 @@ def harm_of_average(vectors: Floats, weights: Floats, truth: Integers, liars: Li
     models, samples, classes = vectors.shape
     holds = np.empty((2, samples), dtype=np.bool_)
     for here in row_slices(samples, models * classes):
-        scores = vectors[:, here].astype(np.float64)
-        totals, rows = np.tensordot(weights, scores, 1), np.arange(scores.shape[1])
+        scores, shares = vectors[:, here].astype(np.float64), weights.of_samples(here)
+        totals, rows = np.einsum("ns,nsk->sk", shares, scores), np.arange(scores.shape[1])
         some = slice(None) if isinstance(liars, int) else [*liars]
         for found, labels in zip(holds, (truth[here], totals.argmax(axis=1)), strict=True):
             # A liar takes back its own share of the label's lead, and adds its weight to the rival.
             own = scores[some]
-            swings = weights[some, None, None] * (1 + own[:, rows, labels, None] - own)
+            swings = shares[some, :, None] * (1 + own[:, rows, labels, None] - own)
             if isinstance(liars, int):
                 swings = np.sort(swings, axis=0)[models - liars :]
             leads = totals[rows, labels, None] - totals - swings.sum(axis=0)
             leads[rows, labels] = np.inf
-            found[here] = leads.min(axis=1) > ROUNDING * weights.sum()
+            found[here] = leads.min(axis=1) > ROUNDING * shares.sum(axis=0)
     return Harm(holds[0], ~holds[0], ~holds[1] & (number_of(liars) > 0))

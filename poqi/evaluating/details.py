@@ -7,7 +7,7 @@ from poqi_common.fitted_tables import fitted_table
 from poqi_common.terminal import fitted
 from poqi_ensembles.findings.findings import VoteFindings, is_on_one_machine
 from poqi_ensembles.findings.table import name_with_role, table_of_differences
-from poqi_runner.voting.baselines import WEIGHTS
+from poqi_runner.voting.accuracy_weights import WEIGHTS
 from poqi_runner.voting.rules import Rules
 
 _MOST_REWARDS = 100

@@ -10,7 +10,7 @@ from poqi.evaluating.inputs import load_answers
 from poqi.evaluating.node_order import depends_on_order, warnings_about_order
 from poqi.evaluating.report import list_bundled_classes, name_bundled_classes
 from poqi.evaluating.requests import EvaluateRequest
-from poqi.evaluating.rules import build_rules, hide_known_labels, with_profile_of_page
+from poqi.evaluating.rules import build_rules, hide_known_labels
 from poqi.evaluating.sample_run import (
     EvaluatedSample,
     check_that_protocol_runs,
@@ -105,12 +105,8 @@ class Evaluator:
             raise CommandError(str(error)) from None
 
 
-def load_evaluator(
-    request: EvaluateRequest, warn: Callable[[str], object], *, has_page: bool = False
-) -> Evaluator:
+def load_evaluator(request: EvaluateRequest, warn: Callable[[str], object]) -> Evaluator:
     """Read the answers that the request names, and choose the rules for them.
-
-    ``has_page`` is True for ``--html``, which has another default profile.
 
     Raises:
         CommandError: the answers are invalid, or the request does not fit them.
@@ -124,8 +120,6 @@ def load_evaluator(
             faults=request.faults,
             crashed=request.crashed_nodes,
         )
-        if has_page:
-            request = with_profile_of_page(request, reading, warn)
         rules = build_rules(request, reading)
         reading = withhold_votes(reading, rules)
     except (DataError, ConfigError) as error:

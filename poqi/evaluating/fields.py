@@ -5,6 +5,7 @@ from math import isnan
 from typing import TypedDict, cast
 
 import numpy as np
+from numpy.typing import NDArray
 
 from poqi_common.core_edits import list_edit_fields
 from poqi_core import Config
@@ -17,9 +18,10 @@ from poqi_ensembles.findings.table import overruled_majorities
 from poqi_ensembles.guessing import guess
 from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_ensembles.report.verdicts import name_of_sample
+from poqi_runner.simulation.run import SimulatedRun
 from poqi_runner.simulation.verdicts import RunVerdicts, judge_run
-from poqi_runner.voting.baselines import WEIGHTS
-from poqi_runner.voting.decisions import count_decisions
+from poqi_runner.voting.accuracy_weights import WEIGHTS
+from poqi_runner.voting.decisions import count_decisions, find_invented
 from poqi_runner.voting.known import KnownSamples
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import find_unanswered, matches_of
@@ -44,12 +46,15 @@ class AccuracyFields(TypedDict):
     coverage: list[float]
 
 
-def _count_partly_decided(vote: VoteFindings) -> int:
-    """Count the samples that only some honest nodes have decided."""
-    if vote.run is None:
-        return 0
-    is_undecided = np.delete(vote.run.labels, find_unanswered(vote.votes), axis=1) < 0
-    return int((is_undecided.any(axis=0) & ~is_undecided.all(axis=0)).sum())
+def _find_without_label(
+    run: SimulatedRun, rules: Rules, reading: LoadedAnswers
+) -> NDArray[np.bool_]:
+    """Return where an honest node has no label that counts; shape (honest nodes, samples)."""
+    lacking, votes = run.labels < 0, np.delete(reading.answers.labels, [*rules.crashed], axis=0)
+    if rules.readings.agree_on == "label" and votes.min() < 0:
+        lacking |= find_invented(run.labels, reading.scores().indexes_of(votes))
+    lacking[:, find_unanswered(votes)] = True
+    return lacking
 
 
 def as_json(
@@ -79,7 +84,7 @@ def as_json(
         "accuracy": list_accuracies(vote),
         **_tests_against_majority(vote),
         "differing": vote.accuracy.differing,
-        **_decisions(vote),
+        **_decisions(vote, rules, reading),
         **_rewards(vote),
         "messages": _messages(vote, rules.config(len(reading.sources))),
         "protocol_seconds": vote.accuracy.vote_seconds,
@@ -156,26 +161,27 @@ def _without_nan(shares: Sequence[float]) -> list[float | None]:
     return [None if isnan(share) else share for share in shares]
 
 
-def _decisions(vote: VoteFindings) -> dict[str, object]:
+def _decisions(vote: VoteFindings, rules: Rules, reading: LoadedAnswers) -> dict[str, object]:
     """Return the fields that count the samples by the way in which they were decided."""
     run, decided_by = vote.run, count_decisions(vote.decided_by)
     if run is None:
-        by_node = dict.fromkeys(range(len(vote.node_names)), decided_by)
+        by_node, partly_decided = dict.fromkeys(range(len(vote.node_names)), decided_by), 0
     else:
-        unanswered = {*find_unanswered(vote.votes).tolist()}
+        lacking = _find_without_label(run, rules, reading)
+        partly_decided = int((lacking.any(axis=0) & ~lacking.all(axis=0)).sum())
         by_node = {
             node.node: count_decisions(
-                None if rule is None or sample in unanswered else rule.value
-                for sample, rule in enumerate(node.rules)
+                None if rule is None or lacks else rule.value
+                for rule, lacks in zip(node.rules, own.tolist(), strict=True)
             )
-            for node in run.honest
+            for node, own in zip(run.honest, lacking, strict=True)
         }
     verdicts = judge_run(run) if run else RunVerdicts()
     given_up = run.interventions if run else ()
     return {
         "histories_identical": run is None or run.has_one_history,
         "disagreements": len(vote.disagreements),
-        "partly_decided": _count_partly_decided(vote),
+        "partly_decided": partly_decided,
         "decided_by": decided_by,
         "decided_by_node": _by_node(by_node, vote),
         "interventions": len(given_up),

@@ -5,6 +5,8 @@ from dataclasses import dataclass, replace
 from functools import cached_property, partial
 from typing import NamedTuple
 
+import numpy as np
+
 import poqi_traces
 from poqi.evaluating.voters import Voters
 from poqi_common.arguments import spell_argument, spell_either
@@ -60,6 +62,7 @@ class EvaluatedSample:
         caveat: a sentence on what the run shows only in part; usually empty.
         first_given_up: the name of the first of the run's ``interventions``, if it has any.
         is_unanswered: True if no model answers the sample, so that it counts as undecided.
+        lacks_votes: True if some running model does not answer it.
     """
 
     number: int
@@ -70,6 +73,7 @@ class EvaluatedSample:
     caveat: str = ""
     first_given_up: str = ""
     is_unanswered: bool = False
+    lacks_votes: bool = False
 
     @property
     def is_given_up(self) -> bool:
@@ -279,7 +283,10 @@ def evaluate_sample(
     first_given_up = sample_name(found.interventions[0]) if found.interventions else ""
     truth = None if true < 0 else class_name(true)
     is_unanswered = sample in find_unanswered(reading.answers.votes)
-    return EvaluatedSample(sample, found, rules, truth, None, caveat, first_given_up, is_unanswered)
+    lacks_votes = bool(np.delete(reading.answers.labels[:, sample], [*rules.crashed]).min() < 0)
+    return EvaluatedSample(
+        sample, found, rules, truth, None, caveat, first_given_up, is_unanswered, lacks_votes
+    )
 
 
 def _simulated(

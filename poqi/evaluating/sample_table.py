@@ -27,7 +27,6 @@ from poqi_runner.simulation.verdicts import judge_run
 from poqi_runner.voting.accuracy import METHODS
 from poqi_runner.voting.decisions import UNDECIDED
 from poqi_runner.voting.tally import Integers
-from poqi_runner.voting.weights import Floats
 
 
 def build_sample_table(
@@ -46,12 +45,11 @@ def list_sample_columns(
     Raises:
         CommandError: the run cannot be repeated.
     """
-    assert vote.accuracy is not None
-    run, of_models = vote.run, np.array(vote.accuracy.of_models)
+    run = vote.run
     if run is None or run.settings is None:
-        return _list_common_columns(vote, label_by_counting(evaluator.reading, vote, of_models))
+        return _list_common_columns(vote, label_by_counting(evaluator.reading, vote))
     nodes = vote.nodes or range(len(vote.node_names))
-    _, decided, _, log = kept or _repeat_run(evaluator, run, of_models)
+    _, decided, _, log = kept or _repeat_run(evaluator, run)
     columns = _list_common_columns(vote, decided)
     for honest, labels in zip(run.honest, decided[METHODS.index("poqi")], strict=True):
         columns[f"decision_{nodes[honest.node]}"] = _name_classes(vote, labels)
@@ -63,16 +61,14 @@ def list_sample_columns(
     return columns
 
 
-def _repeat_run(evaluator: Evaluator, run: SimulatedRun, of_models: Floats) -> SimulatedLabels:
+def _repeat_run(evaluator: Evaluator, run: SimulatedRun) -> SimulatedLabels:
     """Simulate the messages again, and keep the figures of each sample.
 
     Raises:
         CommandError: the run ends otherwise, as that of a stored evaluation can.
     """
     with StepProgress(evaluator.reading.samples, "samples for the table") as progress:
-        labels = label_by_simulation(
-            evaluator.reading, evaluator.rules, of_models, progress, has_log=True
-        )
+        labels = label_by_simulation(evaluator.reading, evaluator.rules, progress, has_log=True)
     again = labels.agreement.run
     assert again is not None
     if (again.honest, again.sent_by_kind) != (run.honest, run.sent_by_kind):

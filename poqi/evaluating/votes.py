@@ -37,7 +37,8 @@ def warnings_about_missing_votes(
     if is_told and np.delete(reading.answers.labels < 0, [*crashed], axis=0).any():
         yield (
             f"{name_published()} has no abstention, so missing answers count as votes for the "
-            f"first class; to count them as missing, {remedy}"
+            "first class, though a label that no model gave is left out; to count them as "
+            f"missing, {remedy}"
         )
 
 

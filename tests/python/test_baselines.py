@@ -1,6 +1,7 @@
 """The rules without a protocol beside which ``poqi evaluate`` puts the vote, such as averaging."""
 
 import json
+import warnings
 
 import numpy as np
 import pytest
@@ -8,8 +9,10 @@ from hypothesis import example, given, settings
 from hypothesis import strategies as st
 from numpy.typing import NDArray
 
+import poqi
 from poqi.main import main
 from poqi_runner.voting.baselines import geometric_medians
+from tests.soaking import seed_range
 
 
 @pytest.fixture
@@ -80,17 +83,16 @@ def test_the_trimmed_mean_by_hand(evaluated, trimmed: int, label: int) -> None:
 def test_the_order_in_which_nodes_are_added_decides_nothing(evaluated, order: list[int]) -> None:
     """Rounding must not break a tie such as 0.5 + 0.3 against 0.4 + 0.4."""
     samples = [0.7, 0.2, 0.1], [0.6, 0.3, 0.1], [1 / 3, 0.4, 4 / 15]
-    # Each node is right once, so all have the same weight.
     vectors = np.array([np.roll(samples, turn, axis=1) for turn in range(3)])
     vectors[:, 1] = np.roll(vectors[:, 1], 1, axis=0)
-    accuracy = evaluated(vectors[order], [0, 0, 0])["accuracy"]
-    assert accuracy["nodes"] == [1 / 3] * 3
-    assert accuracy["weighted_average"] == accuracy["trimmed_mean"] == 1
+    for sample in range(3):  # Without other samples, all nodes have the same weight.
+        accuracy = evaluated(vectors[order][:, [sample]], [0])["accuracy"]
+        assert accuracy["weighted_average"] == accuracy["trimmed_mean"] == 1
 
 
 def test_decimals_that_add_up_to_the_same_are_a_tie(evaluated) -> None:
-    # Classes 1 and 2 both have 0.8.  Each node is right once.
-    vectors = [[[0.1, 0.4, 0.5], [0.8, 0.1, 0.1]], [[0.3, 0.4, 0.3], [0.4, 0.5, 0.1]]]
+    # Classes 1 and 2 both have 0.8.  Both nodes are right on the other sample.
+    vectors = [[[0.1, 0.4, 0.5], [0.8, 0.1, 0.1]], [[0.3, 0.4, 0.3], [0.5, 0.4, 0.1]]]
     assert evaluated(vectors, [1, 0])["accuracy"]["weighted_average"] == 1
 
 
@@ -122,3 +124,52 @@ def test_no_other_point_is_nearer_to_all_outputs(seed: int, nodes: int, scale: f
         direction = generator.standard_normal(4)
         for length in (1e-3, 1e-2, 0.1):
             assert distance(median + length * direction) >= least - 1e-6 * scale
+
+
+@pytest.mark.slow_after_first
+@pytest.mark.parametrize("form", ["scores", "votes", "simulated votes", "a crowd"])
+def test_no_baseline_changes_its_label_with_the_true_label_of_that_sample(form):
+    names = ["weighted_average", "majority", "median", "trimmed_mean", "geometric_median"]
+    for seed in seed_range(ci=2, soak=50):
+        random = np.random.default_rng(seed)
+        true, scores = random.integers(3, size=8), random.dirichlet(np.ones(3), (12, 8))
+        votes = scores.argmax(axis=2).astype(object)
+        votes[random.random(votes.shape) < (0.7 if form == "a crowd" else 0.1)] = None
+        answers = scores if form == "scores" else votes.tolist()
+
+        def labels_with(truth, answers=answers):
+            options = {"profile": "hardened", "simulate": form == "simulated votes", "faults": 1}
+            with warnings.catch_warnings(action="ignore"):
+                return poqi.evaluate(answers, truth, **options).to_frame()[names]
+
+        usual = labels_with(true)
+        for sample in range(8):
+            other = labels_with(np.where(np.arange(8) == sample, (true + 1) % 3, true))
+            assert other.iloc[sample].equals(usual.iloc[sample]), (seed, sample)
+
+
+@pytest.mark.filterwarnings("ignore::UserWarning")
+def test_the_weighted_average_is_that_of_the_accuracies_on_the_other_samples():
+    random = np.random.default_rng(0)
+    true, scores = random.integers(3, size=12), random.dirichlet(np.ones(3), (5, 12))
+    is_right = scores.argmax(axis=2) == true
+    plain = [
+        (np.delete(is_right, sample, axis=1).mean(axis=1) @ scores[:, sample]).argmax()
+        for sample in range(12)
+    ]
+    assert poqi.evaluate(scores, true).to_frame()["weighted_average"].tolist() == plain
+
+
+@pytest.mark.slow
+@pytest.mark.filterwarnings("ignore::UserWarning")
+def test_workers_who_toss_coins_are_right_by_chance_in_the_weighted_average():
+    random = np.random.default_rng(0)
+    workers = np.concatenate([random.choice(1000, 4, replace=False) for _ in range(1000)])
+    table = {
+        "task": np.arange(4000) // 4,
+        "worker": workers,
+        "label": random.integers(2, size=4000),
+    }
+    schema = {"sample": "task", "model": "worker", "answer": "label"}
+    result = poqi.evaluate(table, random.integers(2, size=1000), schema=schema)
+    assert 0.45 < result.accuracy["weighted_average"] < 0.55

@@ -16,7 +16,6 @@ from poqi.commands import module_of
 from poqi.evaluating import evaluation
 from poqi.evaluating.inputs import describe_reading, load_answers, load_labelled_answers
 from poqi.evaluating.requests import CertifyRequest, EvaluateRequest
-from poqi.evaluating.rules import build_rules
 from poqi.evaluating.source import AnswerSource, ModelsToAsk, build_source
 from poqi.main import main
 from poqi.options.answers import read_source, spell_source
@@ -223,11 +222,9 @@ def test_a_record_checks_itself_without_a_command_or_function():
         AnswerSource(decimal="ab")
 
 
-def test_models_that_a_command_runs_vote_by_hardened_unless_a_profile_is_named():
+def test_models_that_a_command_runs_are_certified_in_hardened_unless_a_profile_is_named():
     source = AnswerSource(inputs=(Path("photos"),), models=ModelsToAsk(names=("mine:predict",)))
     assert not source.is_bundled
-    scores = load_answers(AnswerSource(samples=1))
-    assert build_rules(EvaluateRequest(source=source), scores).profile == "hardened"
     assert CertifyRequest(source=source, faults=1).profile == "hardened"
     assert CertifyRequest(source=source, faults=1, profile="paper").profile == "paper"
     assert CertifyRequest(faults=1).profile is EvaluateRequest().profile is None

@@ -23,11 +23,18 @@ from poqi_runner.simulation.sample_log import SampleLog
 from poqi_runner.votes import NodeAnswers, VoteScores, scores_of_votes
 from poqi_runner.voting.certainty import Evidence, evidence_of_nodes
 from poqi_runner.voting.crowd import is_crowd
-from poqi_runner.voting.decisions import BY_KNOWN, UNDECIDED, Decisions, decide, without_unanswered
+from poqi_runner.voting.decisions import (
+    BY_KNOWN,
+    UNDECIDED,
+    Decisions,
+    decide,
+    find_invented,
+    without_labels,
+)
 from poqi_runner.voting.edited_vote import decide_by_nodes
 from poqi_runner.voting.known import KnownLabels, KnownSamples
 from poqi_runner.voting.rules import Rules, RulesError
-from poqi_runner.voting.tally import Integers
+from poqi_runner.voting.tally import Integers, find_unanswered
 from poqi_runner.voting.weights import Floats, weights_of
 
 MIXED_NUMBERINGS = (
@@ -109,7 +116,7 @@ def _vote_by_nodes(answers: NodeAnswers, rules: Rules) -> Agreement:
     decisions, run = decide_by_nodes(
         answers.votes, gate, rules, answers.scores, independent=independent
     )
-    decisions = without_unanswered(decisions, answers.votes)
+    decisions = without_labels(decisions, find_unanswered(answers.votes))
     return replace(
         _agreement(answers, rules, decisions, Evidence(answers.votes, gate)),
         disagreements=np.flatnonzero(np.array(decisions.decided_by) == "disagreement"),
@@ -293,7 +300,13 @@ def simulate(
     agreed = None if rules.readings.agree_on == "label" else EvidenceLog()
     simulation = create_simulation(scores, rules, log, agreed)
     run = simulation.run(watch, progress)
-    labels, decided_by = without_unanswered(Decisions(*run.agreed), answers.votes)
+    # Simulated nodes also decide samples that no model answers, such as on lies.
+    decisions = without_labels(Decisions(*run.agreed), find_unanswered(answers.votes))
+    if agreed is None:
+        votes = answers.labels.reshape(len(answers.labels), -1)[simulation.roles.running]
+        is_invented = find_invented(decisions.labels, scores.indexes_of(votes))
+        decisions = without_labels(decisions, np.flatnonzero(is_invented))
+    labels, decided_by = decisions
     undecided = np.flatnonzero(labels == UNDECIDED)
     histories = {node.node: partial(_history_of_run, node, scores.kept) for node in run.honest}
     decisions = Decisions(scores.classes_at(labels), decided_by)

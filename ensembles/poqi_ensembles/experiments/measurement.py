@@ -20,7 +20,7 @@ from poqi_runner.simulation.evidence import EvidenceLog
 from poqi_runner.simulation.network import SendingOrder
 from poqi_runner.simulation.run import Simulation, decide_without_messages
 from poqi_runner.voting.accuracy import nodes_differ
-from poqi_runner.voting.decisions import UNDECIDED, count_decisions
+from poqi_runner.voting.decisions import UNDECIDED, count_decisions, find_invented
 from poqi_runner.voting.tally import Integers, find_unanswered
 from poqi_runner.voting.weights import Floats
 
@@ -85,6 +85,8 @@ def _measure_one(
     else:
         if isinstance(method, ProtocolMethod):
             decisions = _run_protocol(ensemble, conspiracy, method, liars)
+            if method.readings.agree_on == "label":
+                decisions.labels[find_invented(decisions.labels, outputs.votes)] = UNDECIDED
         else:
             decisions = _run_locally(ensemble, conspiracy, method, honest)
         # Equal scores give the first class, but that is no answer.

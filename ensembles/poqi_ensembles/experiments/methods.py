@@ -20,7 +20,7 @@ from poqi_ensembles.experiments.user_code import (
 from poqi_ensembles.kinds.classes.evaluation import needs_no_messages
 from poqi_ensembles.kinds.outputs import LabelledScores
 from poqi_runner.arrays import row_slices, zeros
-from poqi_runner.voting.accuracy import accuracy_of_models
+from poqi_runner.voting.accuracy_weights import AccuracyWeights
 from poqi_runner.voting.baselines import Baselines
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import Integers
@@ -57,7 +57,7 @@ class Ensemble:
     def baselines(self) -> Baselines:
         """The baselines, with the weights and the f that ``poqi evaluate`` gives them."""
         outputs = self.outputs
-        weights = np.nan_to_num(accuracy_of_models(outputs.votes, outputs.truth, is_truth=True))
+        weights = AccuracyWeights(outputs.votes, outputs.truth)
         is_crowd = outputs.is_crowd and outputs.are_votes
         return Baselines(weights, self.given_faults if is_crowd else self.faults, outputs.are_votes)
 
@@ -119,8 +119,8 @@ class BaselineMethod(NamedTuple):
     def decide(self, ensemble: Ensemble, scores: Floats) -> Integers:
         """Return the labels of a node that has received ``scores``."""
         _, samples, classes = scores.shape
-        pieces = (scores[:, here] for here in row_slices(samples, classes))
-        return np.hstack([ensemble.baselines.aggregate([self.name], part)[0] for part in pieces])
+        aggregate, pieces = ensemble.baselines.aggregate, row_slices(samples, classes)
+        return np.hstack([aggregate([self.name], scores[:, here], here)[0] for here in pieces])
 
 
 class FunctionMethod(NamedTuple):

@@ -275,7 +275,7 @@ def _as_published(title: str, key: str) -> str:
 
 
 def _accuracy_of_networks(result: DataSetResult) -> dict[str, str]:
-    shares = result.source.ensemble.baselines.weights.tolist()
+    shares = result.source.ensemble.baselines.weights.of_models.tolist()
     return {name: _percent([share]) for name, share in zip(result.nodes, shares, strict=True)}
 
 

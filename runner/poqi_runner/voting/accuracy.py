@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 from poqi_common.words import counted
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.voting.significance import SIGNIFICANCE, p_as_text, paired_test
-from poqi_runner.voting.tally import Integers, VoteTable, is_mostly_empty, matches_of
+from poqi_runner.voting.tally import Integers, VoteTable, matches_of
 from poqi_runner.voting.weights import Floats
 
 METHODS = ("weighted_average", "majority", "median", "trimmed_mean", "geometric_median", "poqi")
@@ -76,7 +76,7 @@ class Accuracy(NamedTuple):
     """How often the models and the methods give the true label, or else that of the majority.
 
     Attributes:
-        of_models: the weight of each model in the weighted average: :func:`accuracy_of_models`.
+        of_models: each model's accuracy, as :class:`.AccuracyWeights` counts it.
             NaN if a voter of a crowd answers no sample with a true label.
         of_all: the shares for which every honest node gets the true label.
         by_node: honest node -> its own accuracies.
@@ -175,17 +175,6 @@ class VoterRecords(NamedTuple):
     def has_gaps(self) -> bool:
         """True if some running voter leaves a sample unanswered."""
         return bool((np.delete(self.answered, [*self.crashed]) < self.samples).any())
-
-
-def accuracy_of_models(votes: VoteTable, wanted: Integers, *, is_truth: bool) -> Floats:
-    """Return how often each model gives the ``wanted`` labels, which are -1 where unknown.
-
-    A missing answer counts as wrong only against the truth, and only if most answers are there.
-    """
-    right, asked = matches_of(votes, wanted)
-    if is_truth and not is_mostly_empty(votes):
-        asked[:] = np.count_nonzero(wanted != ABSTAINS)
-    return right / np.where(asked > 0, asked, np.nan)
 
 
 def nodes_differ(decided: Integers) -> NDArray[np.bool_]:

@@ -7,7 +7,7 @@ work on the outputs that one node has received, an array of shape (nodes, sample
 A lying node can send different outputs to each receiver, so honest nodes can get different labels.
 """
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from functools import cache
 from typing import NamedTuple
 
@@ -16,9 +16,10 @@ from numpy.typing import NDArray
 
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.votes import labels_or_abstentions
+from poqi_runner.voting.accuracy_weights import AccuracyWeights
 from poqi_runner.voting.certainty import Evidence, certainty_of
 from poqi_runner.voting.decisions import ROUNDING, Gate, decide
-from poqi_runner.voting.tally import Integers, VoteTable
+from poqi_runner.voting.tally import Integers, VoteTable, VoteTally
 from poqi_runner.voting.weights import Floats, Weights
 
 BASELINES = ("majority", "mean", "weighted_average", "median", "trimmed_mean", "geometric_median")
@@ -61,10 +62,6 @@ def label_of_greatest(
     return np.asarray(tied.argmax(axis=-1), dtype=np.int64)
 
 
-WEIGHTS = "each node's own accuracy on these samples, by the outputs in its file"
-"""Description of the weighted average's weights, for reports."""
-
-
 def weighted_average(
     vectors: NDArray[np.float64], weights: NDArray[np.float64]
 ) -> NDArray[np.int64]:
@@ -75,9 +72,9 @@ def weighted_average(
 
     Args:
         vectors: shape (nodes, samples, classes).
-        weights: shape (nodes,), not negative.  Only their ratios matter.
+        weights: shape (nodes, samples), not negative.  Only their ratios matter.
     """
-    return label_of_greatest(np.tensordot(weights, vectors, 1))
+    return label_of_greatest(np.einsum("ns,nsk->sk", weights, vectors))
 
 
 def majority_vote(vectors: NDArray[np.float64]) -> NDArray[np.int64]:
@@ -259,21 +256,27 @@ class Baselines(NamedTuple):
     Each method takes ``names`` from :data:`BASELINES`, and returns a row of labels for each.
 
     Attributes:
-        weights: the weights of the nodes in the weighted average; shape (nodes,).
+        weights: those of the weighted average.
         faults: the number of outputs that the trimmed mean drops at each end, up to
             :func:`most_trimmed`.  None in a crowd of voters, where it follows from each sample.
         are_votes: True if the models give votes.  The medians then skip a missing vote, and the
             means take it for zeros.  Missing scores are a row of equal ones.
     """
 
-    weights: Floats
+    weights: AccuracyWeights
     faults: int | None
     are_votes: bool
 
     def aggregate_votes(self, names: Sequence[str], votes: VoteTable) -> Integers:
-        """Apply the rules to votes, without the memory that their one-hot rows would take."""
+        """Apply the rules to the models' own votes, without the memory of their one-hot rows."""
+        return self._count(names, votes, self.weights.of_votes)
+
+    def _count(
+        self, names: Sequence[str], votes: VoteTable, weigh: Callable[[VoteTally], Floats]
+    ) -> Integers:
         majority = decide(votes, Gate(0), independent=True).labels
-        weighted = decide(votes, Gate(0), weights=Weights(self.weights), independent=True).labels
+        weights = Weights(self.weights.of_models, of_votes=weigh)
+        weighted = decide(votes, Gate(0), weights=weights, independent=True).labels
         # Each of the other rules favours the majority's label, unless it drops all of its votes.
         # Then all classes are tied, and the first wins.
         cast, support, *_ = certainty_of(Evidence(votes, Gate()), majority)
@@ -284,26 +287,36 @@ class Baselines(NamedTuple):
         }
         return np.stack([labels.get(name, majority) for name in names])
 
-    def aggregate(self, names: Sequence[str], vectors: Floats) -> Integers:
-        """Apply the rules to the outputs that a node has received."""
+    def aggregate(
+        self, names: Sequence[str], vectors: Floats, samples: "slice[int | None]"
+    ) -> Integers:
+        """Apply the rules to the outputs that a node has received for some ``samples``."""
+        weights = self.weights.of_samples(samples)
         if not self.are_votes:
-            return self._aggregate_scores(names, vectors, len(vectors))
+            return self._aggregate_scores(names, vectors, weights, len(vectors))
         labels = np.empty((len(names), vectors.shape[1]), dtype=np.int64)
         votes = labels_or_abstentions(vectors)
         is_missing = votes == ABSTAINS
         is_one_hot = (vectors.max(axis=2) == 1) & (np.count_nonzero(vectors, axis=2) == 1)
         is_countable = (is_one_hot | is_missing).all(axis=0)
         if is_countable.any():
-            labels[:, is_countable] = self.aggregate_votes(names, votes[:, is_countable])
+            own = weights[:, is_countable]
+            labels[:, is_countable] = self._count(
+                names,
+                votes[:, is_countable],
+                lambda tally: own[:, tally.where][tally.votes.model, tally.votes.sample],
+            )
         # In the other samples, a liar has sent scores.
         answers = np.count_nonzero(~is_missing, axis=0)
         for number in np.unique(answers[~is_countable]).tolist():
             here = ~is_countable & (answers == number)
             rows = np.where(is_missing[:, here, np.newaxis], 0, vectors[:, here])
-            labels[:, here] = self._aggregate_scores(names, rows, number)
+            labels[:, here] = self._aggregate_scores(names, rows, weights[:, here], number)
         return labels
 
-    def _aggregate_scores(self, names: Sequence[str], vectors: Floats, answers: int) -> Integers:
+    def _aggregate_scores(
+        self, names: Sequence[str], vectors: Floats, weights: Floats, answers: int
+    ) -> Integers:
         """Apply the rules to samples with so many ``answers``; their other rows are zeros."""
         vectors = _shrink_huge_samples(vectors)
         given = vectors
@@ -317,9 +330,9 @@ class Baselines(NamedTuple):
                 case "majority":
                     return majority_vote(vectors)
                 case "mean":
-                    return weighted_average(vectors, np.ones(len(vectors)))
+                    return weighted_average(vectors, np.ones_like(weights))
                 case "weighted_average":
-                    return weighted_average(vectors, self.weights)
+                    return weighted_average(vectors, weights)
                 case "median":
                     return label_of_greatest(_middle(sort_given()))
                 case "trimmed_mean":
@@ -332,4 +345,6 @@ class Baselines(NamedTuple):
 
     def _count_trimmed(self, answers: Integers) -> Integers:
         """Return how many outputs are dropped at each end, in samples with so many ``answers``."""
-        return np.minimum(Gate(self.faults).faults_among(answers), most_trimmed(len(self.weights)))
+        return np.minimum(
+            Gate(self.faults).faults_among(answers), most_trimmed(len(self.weights.of_models))
+        )

@@ -11,6 +11,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.node.step_outputs import DecisionRule
 from poqi_core.protocols.rules import most_faults
 from poqi_runner.votes import Probabilities
@@ -18,7 +19,6 @@ from poqi_runner.voting.tally import (
     Integers,
     VoteTable,
     VoteTally,
-    find_unanswered,
     size_of,
     tallies,
 )
@@ -128,16 +128,21 @@ def decide(
     return Decisions(labels, tuple(np.array(_RULES, dtype=np.object_)[rules].tolist()))
 
 
-def without_unanswered(decisions: Decisions, table: VoteTable) -> Decisions:
-    """Make the samples undecided that have no vote in the ``table``.
-
-    Simulated nodes can decide such a sample: on lies, or on the votes for the first class that
-    stand in for missing ones in the published protocol.
-    """
+def without_labels(decisions: Decisions, samples: Integers) -> Decisions:
+    """Make some ``samples`` undecided."""
     labels, decided_by = decisions.labels.copy(), [*decisions.decided_by]
-    for sample in find_unanswered(table).tolist():
+    for sample in samples.tolist():
         labels[sample], decided_by[sample] = UNDECIDED, "undecided"
     return Decisions(labels, tuple(decided_by))
+
+
+def find_invented(labels: Integers, votes: Integers) -> NDArray[np.bool_]:
+    """Return where ``labels`` of the published protocol have the first class, which no model gave.
+
+    That protocol has no abstention, so a vote for this class stands in for each missing one.
+    ``labels`` has the shape (..., samples), and ``votes`` (running models, samples).
+    """
+    return np.asarray((labels == 0) & (votes == ABSTAINS).any(axis=0) & (votes != 0).all(axis=0))
 
 
 def count_decisions(decided_by: Iterable[str | None]) -> dict[str, int]:

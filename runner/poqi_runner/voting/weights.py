@@ -10,7 +10,7 @@ each voter's *confusions*: how often it gives one label if another is true.  Two
 With too few votes for a matrix of confusions, as for free answers, a voter has only an accuracy.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from numbers import Real
 from typing import Literal, NamedTuple, TypeAlias
@@ -97,11 +97,13 @@ class Weights(NamedTuple):
         of_models: the weight of each model, for probabilities, and for votes without confusions.
         confusions: None if all votes of a model count the same.
         multiplies: True to multiply the models' probabilities, False to add them.
+        of_votes: gives a weight for each vote of a block, in place of its model's.
     """
 
     of_models: Floats
     confusions: _Confusions | None = None
     multiplies: bool = False
+    of_votes: Callable[[VoteTally], Floats] | None = None
 
     def pooled(self, probabilities: Floats) -> Floats:
         """Return the strengths of candidates from probabilities of shape (models, candidates)."""
@@ -112,8 +114,8 @@ class Weights(NamedTuple):
         """Return how strongly the votes speak for each of ``candidates``, which are ascending."""
         if self.confusions is not None:
             return self.confusions.strengths(_pairs(tally, candidates, self.confusions.labels))
-        weights = summable(self.of_models)[tally.votes.model]
-        return sums_by(tally.candidate_of_vote, weights, len(tally.count))[candidates]
+        weights = self.of_votes(tally) if self.of_votes else self.of_models[tally.votes.model]
+        return sums_by(tally.candidate_of_vote, summable(weights), len(tally.count))[candidates]
 
 
 def summable(numbers: Floats) -> Floats:

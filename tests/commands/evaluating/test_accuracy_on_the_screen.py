@@ -26,7 +26,10 @@ globals().update({f"NAME_{seed}": make(seed) for seed in range(5)})
 @pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize(
     ("options", "head"),
-    [("", "Accuracy. Right"), ("--profile paper --faulty-nodes 4", "accuracy in %      weighted")],
+    [
+        ("--profile hardened", "Accuracy. Right"),
+        ("--profile paper --faulty-nodes 4", "accuracy in %      weighted"),
+    ],
 )
 def test_the_accuracy_stays_on_24_rows(options, head, tmp_path, monkeypatch, capsys) -> None:
     monkeypatch.chdir(tmp_path)

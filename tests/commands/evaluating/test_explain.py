@@ -116,7 +116,9 @@ def _compare_with_evaluation(
         with pytest.raises(DepartureError, match=r"not violated|not stuck"):
             poqi_traces.replay(trace, property="termination")
     elif not trace.run.config.uses_evidence:
-        assert violated == "termination"
+        is_invented = sample.lacks_votes and all(decided.values())
+        assert violated == ("" if is_invented else "termination")
+        assert not is_invented or "first class" in " ".join(lines)
     return violated
 
 
@@ -479,7 +481,7 @@ def test_a_name_of_several_samples_is_refused_with_their_numbers() -> None:
 def test_only_a_count_of_more_than_a_hundred_models_has_no_run(
     models: int, profile: str, has_a_run: bool
 ) -> None:
-    votes = np.random.default_rng(0).integers(3, size=(models, 4))
+    votes = np.random.default_rng(0).integers(3, size=(models, 6))
     reading = read({f"m{node}": own for node, own in enumerate(votes)}, ReadRequest())
     refusal = pytest.raises(CommandError, match="more than 100 models are counted")
     with nullcontext() if has_a_run else refusal:

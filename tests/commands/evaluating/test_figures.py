@@ -177,11 +177,11 @@ def test_majorities_that_the_published_protocol_overrules_are_counted(
     labels = np.tile(TRUE, (3, 1))
     labels[np.arange(60) % 3, np.arange(60)] = (TRUE[:60] + 1) % 10
     saved = tmp_path_factory.mktemp("saved") / "agreed.npy"
-    text = " ".join(printed(labels, TRUE, f"--save-labels {saved}").split())
+    text = " ".join(printed(labels, TRUE, f"--profile paper --save-labels {saved}").split())
     overruled = np.count_nonzero((np.load(saved) != TRUE) & (np.load(saved) >= 0))
     assert f"In {overruled} samples, the published protocol overruled" in text
     assert "of the models; with --profile hardened" in text
-    assert report(labels, TRUE)["overruled_majorities"] == overruled
+    assert report(labels, TRUE, "--profile paper")["overruled_majorities"] == overruled
     assert "overruled" not in printed(labels, TRUE, "--profile hardened")
 
 

@@ -30,13 +30,13 @@ def words() -> str:
 
 @pytest.mark.slow
 def test_evaluate_counts_most_votes_and_names_the_classes(capsys: Captured) -> None:
-    assert main(["evaluate", "--samples", "200", "--json", *PAGE]) == 0
+    assert main(["evaluate", "--samples", "200", "--profile", "hardened", "--json", *PAGE]) == 0
     accuracy = json.loads(capsys.readouterr().out)["accuracy"]
     assert "most votes win" in words()
     assert f"agreed answer {100 * accuracy['poqi']:.2f} %" in words()
     assert f"resnet20 {100 * accuracy['nodes'][0]:.2f} %" in words()
     assert re.search("(cat|dog) agreed truth", words())
-    assert main(["evaluate", "--samples", "20", "--profile", "paper", *PAGE]) == 0
+    assert main(["evaluate", "--samples", "20", *PAGE]) == 0
     assert "No guarantee" in words()
 
 
@@ -139,28 +139,3 @@ def test_a_page_that_cannot_be_written_is_refused(
     assert error in " ".join(capsys.readouterr().err.split())
     assert {path.name for path in Path().iterdir()} == {"mine.html", "prices.csv"}
     assert Path("mine.html").read_text(encoding="utf-8") == "mine"
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize(
-    ("options", "is_warned"),
-    [
-        ("", True),
-        ("--faulty-nodes 6", True),
-        ("--profile paper", False),
-        ("--profile hardened", False),
-        ("--weights learned", False),
-        ("--outputs votes.csv", False),
-    ],
-)
-def test_a_page_that_changes_the_profile_says_how_to_keep_it(
-    options: str, is_warned: bool, capsys: Captured
-) -> None:
-    Path("votes.csv").write_text("ann,bob,eve\ncat,cat,dog\ndog,dog,dog\n", encoding="utf-8")
-    profiles = set()
-    for page in [], PAGE:
-        assert main(["evaluate", "--samples", "2", "--json", *options.split(), *page]) == 0
-        shown = capsys.readouterr()
-        profiles.add(json.loads(shown.out)["configuration"]["profile"])
-        assert ("add --profile paper" in " ".join(shown.err.split())) == bool(page and is_warned)
-    assert (len(profiles) == 2) == is_warned

@@ -46,7 +46,7 @@ def run(tmp_path: Path, monkeypatch, capsys):
     ("options", "profile"),
     [
         ("--reading timeout=vote", "paper"),
-        ("--reading quorum=majority", "hardened"),
+        ("--reading quorum=majority", "paper"),
         *as_slow(
             ("--reading other_view=vote --html page.html", "paper"),
             ("--reading reward=set --reading quorum=majority", "paper"),
@@ -55,7 +55,7 @@ def run(tmp_path: Path, monkeypatch, capsys):
         ),
     ],
 )
-def test_readings_that_hardened_refuses_select_paper(options, profile, run) -> None:
+def test_readings_and_answers_select_the_profile(options, profile, run) -> None:
     status, printed = run(f"evaluate {options}")
     assert status == 0, printed
     assert (f"profile {profile}" if profile else "not the protocol") in printed

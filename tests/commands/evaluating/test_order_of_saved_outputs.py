@@ -120,7 +120,7 @@ def test_a_cached_run_records_its_order_and_changes_no_outputs(advice):
 @pytest.mark.slow
 def test_the_advice_has_exactly_the_models_that_are_read(advice):
     ask("shuffle")
-    assert advice("evaluate --exclude vgg") == "resnet,shuffle,mobile"
+    assert advice("evaluate --profile paper --exclude vgg") == "resnet,shuffle,mobile"
     ask("vgg,shuffle")
     assert advice() == "vgg,shuffle,mobile,resnet"
     Path("poqi-outputs/shuffle.npz").rename("poqi-outputs/a,b.npz")

@@ -11,15 +11,15 @@ from poqi.main import main
 
 @pytest.fixture
 def data(tmp_path: Path) -> Path:
-    """Save the outputs of three networks, which are right about one, two and three of ten samples.
+    """Save the outputs of three networks, which are right about one, two and three other samples.
 
     Sample 0 has class 0.  The first two networks answer class 1, and the third answers class 0.
-    Weighted by the accuracies, this is a tie: 0.1 + 0.2 against 0.3.
+    Weighted by the accuracies, this is a tie: 1/9 + 2/9 against 3/9.
     """
     answers = {
         "a": [1, 2, 3, 3, 3, 3, 3, 3, 3, 3],
         "b": [1, 2, 2, 3, 3, 3, 3, 3, 3, 3],
-        "c": [0, 2, 2, 3, 3, 3, 3, 3, 3, 3],
+        "c": [0, 2, 2, 2, 3, 3, 3, 3, 3, 3],
     }
     (tmp_path / "outputs").mkdir()
     for name, labels in answers.items():
@@ -39,7 +39,7 @@ def test_accuracies_that_add_up_to_the_same_are_a_tie(
     data: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     evaluated = json.loads(answer(data, capsys, "evaluate"))
-    assert evaluated["accuracy"]["weighted_average"] == 0.3
+    assert evaluated["accuracy"]["weighted_average"] == 0.4
 
     def average(faults: str) -> dict[str, float]:
         certified = json.loads(answer(data, capsys, "certify", "-f", faults, "--profile", "paper"))

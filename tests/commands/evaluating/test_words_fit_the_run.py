@@ -101,15 +101,6 @@ MODELS = "--inputs texts.txt " + " ".join(f"--model {name}=steady:scores" for na
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("options", ["", *as_slow("--faulty-nodes 3", "--html page.html")])
-def test_the_report_on_asked_models_names_the_published_protocol(options: str, report) -> None:
-    text = report(f"{MODELS} {options}")
-    assert "add --profile paper" in text
-    assert "profile hardened" in text.partition("--model chose")[0]
-    assert "profile paper" in report(f"{MODELS} {options} --profile paper")
-
-
-@pytest.mark.slow
 @pytest.mark.parametrize(
     "options",
     ["--profile hardened", "--weights 1,1,1,2", "--known given.csv", "--reading outcome=vote"],

@@ -42,7 +42,7 @@ def test_adaptive_is_the_enumeration_and_no_attack_ends_below_a_certificate(
     models, classes = 4 + seed % 2, 2 + seed % 3
     scores, truth = drawn(seed, models, 16, classes)
     liars, one_hot = [seed % models], np.eye(classes)
-    weights = (scores.argmax(axis=-1) == truth).mean(axis=1)
+    is_right, weights = scores.argmax(axis=-1) == truth, np.empty(models)
     rules = {
         "majority": lambda one: np.bincount(one.argmax(axis=-1)).argmax(),
         "mean": lambda one: one.sum(axis=0).argmax(),
@@ -55,10 +55,11 @@ def test_adaptive_is_the_enumeration_and_no_attack_ends_below_a_certificate(
     methods = {name: name for name in (*rules, "hardened")} | {"surest": surest}
     found = experiment(scores, truth, methods=methods, attacks=attacks, liars=[0, liars])
     for name, rule in rules.items():
-        stays_right = [
-            all(rule(with_lies(scores[:, sample], liars, lie)) == label for lie in one_hot)
-            for sample, label in enumerate(truth)
-        ]
+        stays_right = []
+        for sample, label in enumerate(truth):
+            weights[:] = np.delete(is_right, sample, axis=1).mean(axis=1)
+            lies = (with_lies(scores[:, sample], liars, lie) for lie in one_hot)
+            stays_right.append(all(rule(one) == label for one in lies))
         (run,) = found.runs[name, "adaptive", (*liars,)]
         assert (run.right == (models - 1) * np.array(stays_right)).all(), name
     bounded = [row for row in found.rows if row.certified is not None]

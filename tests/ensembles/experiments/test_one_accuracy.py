@@ -7,6 +7,7 @@ import pandas
 import pytest
 
 from poqi.main import main
+from poqi_runner.voting.accuracy_weights import AccuracyWeights
 from poqi_runner.voting.baselines import BASELINES, Baselines
 from tests.soaking import seed_range
 
@@ -99,16 +100,23 @@ def test_votes_with_gaps_get_the_same_labels_as_scores_and_when_counted(faults):
     votes = np.where(random.random((7, 60)) < 0.4, -1, random.integers(3, size=(7, 60)))
     votes[0] = random.integers(3, size=60)
     vectors = np.where(votes[..., np.newaxis] < 0, 1 / 3, np.eye(3)[votes])
-    baselines = Baselines(random.random(7), faults, are_votes=True)
+    baselines = Baselines(
+        AccuracyWeights(votes, random.integers(3, size=60)), faults, are_votes=True
+    )
     counted = baselines.aggregate_votes(BASELINES, votes)
-    assert (baselines.aggregate(BASELINES, vectors) == counted).all()
+    assert (baselines.aggregate(BASELINES, vectors, slice(None)) == counted).all()
     # Twice the scores are no votes, but have the same labels under every rule.
-    assert (baselines.aggregate(BASELINES, 2 * vectors) == counted).all()
+    assert (baselines.aggregate(BASELINES, 2 * vectors, slice(None)) == counted).all()
+
+
+def aggregate(names, vectors, are_votes):
+    weights = AccuracyWeights(vectors.argmax(axis=2), np.zeros(vectors.shape[1], int))
+    return Baselines(weights, 1, are_votes).aggregate(names, vectors, slice(None))
 
 
 def test_in_a_table_of_votes_a_liars_scores_count_as_scores():
     vectors = np.array([[[1, 0]], [[1, 0]], [[1, 4.0]], [[0.5, 0.5]]])
-    labels = Baselines(np.ones(4), 1, are_votes=True).aggregate(["mean", "median"], vectors)
+    labels = aggregate(["mean", "median"], vectors, are_votes=True)
     assert labels.tolist() == [[1], [0]]
 
 
@@ -135,5 +143,5 @@ def test_among_scores_a_row_of_equal_ones_counts_like_any_other():
     scores[random.random((5, 200)) < 0.3] = 0.25
     medians = np.median(scores, axis=0)
     second, best = np.sort(medians)[:, -2:].T
-    (labels,) = Baselines(np.ones(5), 1, are_votes=False).aggregate(["median"], scores)
+    (labels,) = aggregate(["median"], scores, are_votes=False)
     assert np.array_equal(labels[best > second], medians.argmax(axis=1)[best > second])

@@ -12,7 +12,8 @@ from poqi_ensembles.kinds.classes.scores import sum_to
 from poqi_ensembles.load import read
 from poqi_runner.simulation.attacks import AttackView, Colluding
 from poqi_runner.voting.accuracy import METHODS
-from poqi_runner.voting.baselines import Baselines, received
+from poqi_runner.voting.accuracy_weights import AccuracyWeights
+from poqi_runner.voting.baselines import Baselines, majority_vote, received
 from poqi_runner.voting.rules import Rules
 from tests.soaking import seed_range
 
@@ -37,14 +38,15 @@ def test_receivers_that_were_told_the_same_share_their_baselines(attack, computa
     logits = np.random.default_rng(0).normal(size=(4, 4, 6))
     logits[3] = 2 * logits[2]  # An equivocating liar tells these two nodes the same.
     reading, rules, told = read(logits), Rules((1,), attack=attack, profile="paper"), []
-    scores, baselines = reading.scores(), Baselines(np.ones(4), 1, are_votes=False)
+    weights = AccuracyWeights(reading.answers.labels, majority_vote(logits), is_truth=False)
+    scores, baselines = reading.scores(), Baselines(weights, 1, are_votes=False)
     simulate(reading.answers, scores, rules, lambda _, lies: told.append(lies))
     seen = [received(scores.vectors, told[0], [1], node) for node in (0, 2, 3)]
-    wanted = np.stack([baselines.aggregate(METHODS[:-1], own) for own in seen], axis=1)
+    wanted = np.stack([baselines.aggregate(METHODS[:-1], own, slice(None)) for own in seen], axis=1)
     assert np.unique(wanted, axis=1).shape[1] == computations
     calls, aggregate = [], Baselines.aggregate
     monkeypatch.setattr(Baselines, "aggregate", lambda *given: calls.append(1) or aggregate(*given))
-    decided = label_by_simulation(reading, rules, np.ones(4), lambda _: None).decided
+    decided = label_by_simulation(reading, rules, lambda _: None).decided
     assert decided[:-1].tolist() == wanted.tolist()
     assert len(calls) == computations
 

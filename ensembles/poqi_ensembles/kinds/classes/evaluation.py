@@ -2,7 +2,6 @@
 
 from collections.abc import Callable
 from dataclasses import replace
-from functools import partial
 from time import perf_counter
 from typing import NamedTuple, TypeAlias
 
@@ -18,12 +17,13 @@ from poqi_runner.simulation.attacks import ATTACKS
 from poqi_runner.simulation.roles import Roles
 from poqi_runner.simulation.sample_log import SampleLog
 from poqi_runner.votes import NodeAnswers
-from poqi_runner.voting.accuracy import METHODS, LabelsOfNodes, accuracy_of, accuracy_of_models
+from poqi_runner.voting.accuracy import METHODS, LabelsOfNodes, accuracy_of
+from poqi_runner.voting.accuracy_weights import AccuracyWeights
 from poqi_runner.voting.baselines import Baselines, received
 from poqi_runner.voting.crowd import is_crowd
-from poqi_runner.voting.decisions import UNDECIDED, Gate, decide
+from poqi_runner.voting.decisions import UNDECIDED, Gate, decide, find_invented
 from poqi_runner.voting.rules import Rules
-from poqi_runner.voting.tally import Integers, find_unanswered
+from poqi_runner.voting.tally import Integers, VoteTable, find_unanswered
 from poqi_runner.voting.weights import Floats
 
 _BASELINES = METHODS[:-1]
@@ -82,7 +82,7 @@ def evaluate_by_counting(reading: LoadedAnswers, rules: Rules) -> Agreement:
     agreement = vote_on(answers if lacking else signed, rules)
     seconds = perf_counter() - began
     wanted, of_models = _standards(reading, rules.roles(len(reading.sources)))
-    decided = label_by_counting(reading, agreement, of_models)
+    decided = label_by_counting(reading, agreement)
     by_nodes = LabelsOfNodes(agreement.labels, lacking) if lacking else None
     is_plain = answers.scores is None and rules.weights is None and rules.known is None
     if by_nodes and reading.truth is not None and not is_plain:
@@ -92,14 +92,12 @@ def evaluate_by_counting(reading: LoadedAnswers, rules: Rules) -> Agreement:
     return replace(agreement, accuracy=accuracy)
 
 
-def label_by_counting(reading: LoadedAnswers, vote: VoteFindings, of_models: Floats) -> Integers:
-    """Return the labels of each of :data:`.METHODS` in a counted vote; shape (methods, 1, samples).
-
-    ``of_models`` has the accuracy of each model, for the weighted average.
-    """
+def label_by_counting(reading: LoadedAnswers, vote: VoteFindings) -> Integers:
+    """Return the labels of :data:`.METHODS` in a counted vote; shape (methods, 1, samples)."""
     decided = np.tile(vote.labels, (len(METHODS), 1, 1))
     if reading.truth is not None:  # Without it, nothing is reported of the baselines.
-        decided[:-1, 0] = _baselines(reading.answers, np.nan_to_num(of_models), vote.faults)
+        weights = AccuracyWeights(reading.answers.votes, reading.truth.values)
+        decided[:-1, 0] = _baselines(reading.answers, weights, vote.faults)
     decided[:-1, :, find_unanswered(reading.answers.votes)] = UNDECIDED
     return decided
 
@@ -117,7 +115,7 @@ def evaluate_by_simulation(
     """
     rules.check(len(reading.sources))
     wanted, of_models = _standards(reading, rules.roles(len(reading.sources)))
-    labels = label_by_simulation(reading, rules, of_models, progress, has_log=keep is not None)
+    labels = label_by_simulation(reading, rules, progress, has_log=keep is not None)
     if keep is not None:
         keep(labels)
     agreement, decided, seconds, _ = labels
@@ -128,12 +126,11 @@ def evaluate_by_simulation(
 def label_by_simulation(
     reading: LoadedAnswers,
     rules: Rules,
-    of_models: Floats,
     progress: Callable[[int], object],
     *,
     has_log: bool = False,
 ) -> SimulatedLabels:
-    """Simulate all messages; ``of_models`` has each model's accuracy.
+    """Simulate all messages.
 
     For the baselines, each honest node aggregates what it has received.
 
@@ -145,7 +142,9 @@ def label_by_simulation(
     are_votes = reading.answers.scores is None
     roles = rules.roles(nodes)
     running, honest = roles.running, roles.honest
-    baselines = Baselines(np.nan_to_num(of_models[running]), rules.config(nodes).faults, are_votes)
+    votes, has_truth = reading.answers.labels[running], reading.truth is not None
+    weights = AccuracyWeights(votes, _wanted(reading), is_truth=has_truth)
+    baselines = Baselines(weights, rules.config(nodes).faults, are_votes)
     rows_of_liars = [running.index(node) for node in roles.liars]
     deceives = rules.attack and ATTACKS[rules.attack].deceives
     decided = np.empty((len(METHODS), len(honest), reading.samples), dtype=np.int64)
@@ -155,13 +154,13 @@ def label_by_simulation(
         nonlocal aggregating
         started, own = perf_counter(), scores.vectors[running, here].astype(np.float64, copy=False)
         if not deceives:  # All nodes have received the same outputs.
-            decided[:-1, :, here] = baselines.aggregate(_BASELINES, own)[:, np.newaxis]
+            decided[:-1, :, here] = baselines.aggregate(_BASELINES, own, here)[:, np.newaxis]
         for row, node in enumerate(honest if deceives else ()):
             if row and np.array_equal(lies[:, node], lies[:, honest[row - 1]]):
                 decided[:-1, row, here] = decided[:-1, row - 1, here]  # It was told the same.
             else:
                 seen = received(own, lies, rows_of_liars, node)
-                decided[:-1, row, here] = baselines.aggregate(_BASELINES, seen)
+                decided[:-1, row, here] = baselines.aggregate(_BASELINES, seen, here)
         aggregating += perf_counter() - started
 
     has_views = not rules.config(nodes).uses_evidence
@@ -172,15 +171,25 @@ def label_by_simulation(
     assert agreement.run is not None
     decided[-1] = agreement.run.labels
     decided[..., find_unanswered(reading.answers.votes)] = UNDECIDED
+    if rules.readings.agree_on == "label":
+        decided[-1][find_invented(decided[-1], scores.indexes_of(votes))] = UNDECIDED
     return SimulatedLabels(agreement, scores.classes_at(decided), seconds, log)
 
 
+def _wanted(reading: LoadedAnswers) -> Integers:
+    """Return the true labels, or else the majority's."""
+    if reading.truth is not None:
+        return reading.truth.values
+    return decide(reading.answers.votes, Gate(0), independent=True).labels
+
+
 def _standards(reading: LoadedAnswers, roles: Roles) -> tuple[Integers, Floats]:
-    """Return the true labels or else the majority's, and each model's accuracy."""
-    votes = reading.answers.votes
-    truth = reading.truth
-    wanted = decide(votes, Gate(0), independent=True).labels if truth is None else truth.values
-    measure = partial(accuracy_of_models, wanted=wanted, is_truth=truth is not None)
+    """Return the :func:`_wanted` labels, and each model's accuracy."""
+    votes, wanted = reading.answers.votes, _wanted(reading)
+
+    def measure(own: VoteTable) -> Floats:
+        return AccuracyWeights(own, wanted, is_truth=reading.truth is not None).of_models
+
     if reading.answers.unsent is None:
         return wanted, measure(votes)
     # Gaps count by how full a table is, so the crashed models are measured apart.
@@ -190,12 +199,12 @@ def _standards(reading: LoadedAnswers, roles: Roles) -> tuple[Integers, Floats]:
     return wanted, of_models
 
 
-def _baselines(answers: NodeAnswers, weights: Floats, faults: int | None) -> Integers:
+def _baselines(answers: NodeAnswers, weights: AccuracyWeights, faults: int | None) -> Integers:
     """Return the labels of the simpler rules, in the order of :data:`.METHODS`."""
     if answers.scores is None:
         return Baselines(weights, faults, are_votes=True).aggregate_votes(_BASELINES, answers.votes)
     nodes, samples = answers.votes.shape[:2]
     baselines = Baselines(weights, most_faults(nodes) if faults is None else faults, False)
     pieces = row_slices(samples, answers.scores(slice(0, 1)).size // 8)
-    scores = (answers.scores(here).astype(np.float64) for here in pieces)
-    return np.hstack([baselines.aggregate(_BASELINES, piece) for piece in scores])
+    scores = ((answers.scores(here).astype(np.float64), here) for here in pieces)
+    return np.hstack([baselines.aggregate(_BASELINES, *piece) for piece in scores])
