@@ -1,6 +1,7 @@
 """True labels show a stuck model, even if the other models have no majority against it."""
 
 import numpy as np
+import pandas as pd
 import pytest
 
 import poqi
@@ -49,3 +50,13 @@ def test_examples_are_named_only_if_each_sample_has_one_answer(shape):
     votes = [np.zeros_like(truth), truth, truth, truth]
     (suspect,) = poqi.agree(votes, kind="votes").suspects
     assert ("see the samples 0, 1, 2" in suspect.reason) == (len(shape) == 1)
+
+
+@pytest.mark.parametrize("stuck", [3, 9])
+def test_stuck_models_do_not_weaken_what_the_others_say_about_the_order_of_labels(stuck):
+    right = {key: "defect" if key <= 12 else "ok" for key in range(1, 25)}
+    order = [*range(13, 17), *range(5, 13), *range(1, 5), *range(17, 25)]
+    answers = {"north": right, "south": right}
+    answers |= {f"camera_{name}": dict.fromkeys(right, "ok") for name in "abcdefghi"[:stuck]}
+    result = poqi.evaluate(answers, pd.Series(right).loc[order])
+    assert [*result.accuracy["nodes"]] == [1, 1, *[0.5] * stuck]

@@ -370,7 +370,8 @@ def _lead_over_position(
 def _lead(votes: LabelNumbers, labels: LabelNumbers, others: LabelNumbers) -> float:
     """Say how much better the median model fits ``labels`` than ``others``; in a tie, the mean.
 
-    The result is in standard deviations of a fair coin that is tossed for each answer.
+    The result is in standard deviations of a fair coin that is tossed for each answer.  A model
+    that fits both equally, such as a stuck one, says nothing and is left out of the mean.
     """
     leads = [
         ((own == labels)[given].sum() - (own == others)[given].sum()) / given.sum() ** 0.5
@@ -378,7 +379,7 @@ def _lead(votes: LabelNumbers, labels: LabelNumbers, others: LabelNumbers) -> fl
         if given.any()
     ]
     # The error of a float must not break a tie.
-    median, mean = np.round([np.median(leads or [0]), np.mean(leads or [0])], 9)
+    median, mean = np.round([np.median(leads or [0]), np.mean([*filter(None, leads)] or [0])], 9)
     return float(median or mean)
 
 
