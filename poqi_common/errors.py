@@ -52,13 +52,13 @@ class FileMemoryError(MemoryError):
 
 
 _EXTRAS = {
-    "cluster": "aiohappyeyeballs>=2.3 aiohttp>=3.10 cryptography>=42 msgspec>=0.18 pillow>=10 "
-    "pynacl>=1.5 tenacity>=8.3 uvloop>=0.19",
+    "cluster": "aiohappyeyeballs>=2.3 aiohttp>=3.10 cryptography>=42 httpx2>=2.19 "
+    "msgspec>=0.18 pillow>=10 pynacl>=1.5 tenacity>=8.3 uvloop>=0.19",
     "dask": "distributed>=2024.8",
     "experiments": "matplotlib>=3.10 pandas>=2",
     "fast": "numba>=0.59",
     "hf": "pillow>=10.0.1 timm>=1.0.23 torch>=2.6 torchvision>=0.21 transformers>=5",
-    "models": "joblib>=1.3 msgspec>=0.18 onnxruntime>=1.17 pillow>=10 tenacity>=8.3",
+    "models": "httpx2>=2.19 joblib>=1.3 msgspec>=0.18 onnxruntime>=1.17 pillow>=10 tenacity>=8.3",
     "pictures": "resvg-py>=0.5",
     "ray": "numba>=0.59 ray>=2.10",
     "runner": "safetensors>=0.4.3 scipy>=1.10 torch>=2.6 torchvision>=0.21",

@@ -1,8 +1,17 @@
 """Numbers and names as they stand in sentences and tables."""
 
+import os
 import re
+import shlex
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from math import ceil, floor, isnan
+
+OF_THE_CLIENT = ("alias", "key", "parallel", "prompt", "seconds", "system")
+"""Options after the address of a server that PoQI uses itself, and does not send."""
+
+HIDDEN = "***"
+"""What is shown in place of a value that may be a key."""
 
 
 def counted(number: int, noun: str) -> str:
@@ -73,6 +82,32 @@ def _percent(share: float, decimals: int, to_whole: Callable[[float], int]) -> s
 
 
 def without_passwords(text: str) -> str:
-    """Return a model's name, or another text, without the passwords and keys in its addresses."""
-    text = re.sub(r"([?&](api[-_]?key|code|sig|(access_)?token)=)[^&#\s]+", r"\1***", text)
-    return re.sub(r"(https?://)[^/\s]*@", r"\1", text)
+    """Return a model's name, or a command of PoQI, without the secrets in its addresses.
+
+    No list of names has all keys, so each value of a query is hidden, except in PoQI's own options.
+
+    Example:
+        >>> without_passwords("http://ann:pw@host/v2/models/m?tenant=7&seconds=9#scores")
+        'http://host/v2/models/m?tenant=***&seconds=9#scores'
+    """
+    if text.startswith("poqi "):
+        with suppress(ValueError):  # A prompt can begin so too.
+            return shlex.join(map(_without_secrets, shlex.split(text)))
+    return _without_secrets(text)
+
+
+def _without_secrets(word: str) -> str:
+    place, mark, rest = word.partition("?")
+    if mark and "://" in place:
+        # Only other servers have a choice of outputs; for a chat model, # belongs to a value.
+        query, *output = (rest,) if "chat:" in place else rest.partition("#")
+        word = f"{place}?{'&'.join(map(_as_shown, query.split('&')))}{''.join(output)}"
+    return re.sub(r"(https?://)[^/\s]*@", r"\1", word)
+
+
+def _as_shown(parameter: str) -> str:
+    name, equals, value = parameter.partition("=")
+    if not equals or not value.strip("="):  # The name itself may be a key, perhaps in Base64.
+        return parameter if name in ("", *OF_THE_CLIENT) else HIDDEN
+    is_own = value in os.environ if name == "key" else name in (*OF_THE_CLIENT, "fields")
+    return parameter if is_own else f"{name}={HIDDEN}"
