@@ -25,7 +25,7 @@ from poqi_ensembles.models.asking.chatting import ChatModel
 from poqi_ensembles.models.asking.checks import Outlook, check_classes, module_of
 from poqi_ensembles.models.cache.order import record_order
 from poqi_ensembles.models.cache.reads import Dependencies
-from poqi_ensembles.models.cache.replies import keep_replies
+from poqi_ensembles.models.cache.replies import claim_replies, keep_replies
 from poqi_ensembles.models.cache.weights import WeightFiles, folder_of
 from poqi_ensembles.models.functions import FreshImport, file_of
 from poqi_ensembles.models.images.preparation import Preparation
@@ -46,7 +46,14 @@ from poqi_ensembles.models.model import (
     RunOptions,
     are_unnamed,
 )
-from poqi_ensembles.models.names import CACHE, address_of, form_of, short_name
+from poqi_ensembles.models.names import (
+    CACHE,
+    address_of,
+    file_name_for,
+    form_of,
+    long_name,
+    short_name,
+)
 from poqi_ensembles.models.options import unprepared_checkpoints, unused_prompts
 from poqi_ensembles.models.result import AskedModels
 from poqi_runner.errors import DataError, setting
@@ -275,8 +282,10 @@ def _with_their_caches(named: Mapping[str, object], job: Job) -> dict[str, Answe
     environment = dict(os.environ)
     below: dict[Path, WeightFiles] = {}
     models: dict[str, AnsweringModel] = {}
-    for name in named:
+    for name, model in named.items():
         keep_replies(job.cache / f"{name}.npz")
+        if _is_chat(model):
+            claim_replies(job.cache / f"{name}.npz", str(model), named)
     for name, model in named.items():
         if _is_chat(model):
             models[name] = ChatModel(name, str(model), job)
@@ -364,14 +373,11 @@ def _named(models: GivenModels) -> dict[str, object]:
         if own != "":
             names = [str(own)]
         elif isinstance(model, str):
-            names = [
-                short_name(model),
-                *([] if model in found.values() else [without_passwords(model)]),
-            ]
+            names = [short_name(model), *([] if model in found.values() else [long_name(model)])]
         else:
             name = getattr(model, "__name__", type(model).__name__).strip("<>")
             names = [name, f"{name}_{len(found)}"]
-        names = [re.sub(r"[^\w .+@-]+", "_", name).strip(" ._")[:200] or "model" for name in names]
+        names = [*map(file_name_for, names)]
         free = [name for name in names if name.casefold() not in map(str.casefold, found)]
         if not free:
             raise ModelLoadError(

@@ -14,7 +14,7 @@ from warnings import catch_warnings
 from poqi_ensembles.models.cache.reads import Reads, is_installed, is_users
 from poqi_ensembles.models.estimators.estimator import model_of_estimator
 from poqi_ensembles.models.model import LoadedModel, ModelLoadError, RunOptions
-from poqi_ensembles.models.names import ModelAddress, weights_of
+from poqi_ensembles.models.names import ModelAddress, weights_of, without_query
 from poqi_ensembles.models.networks.onnx import companions_of
 from poqi_ensembles.models.networks.prefixes import TrainedNetwork
 from poqi_ensembles.models.networks.torch import (
@@ -69,7 +69,9 @@ def no_function(model: str, reason: object) -> ModelLoadError:
             form += ", followed by the tag of its weights on the hub, such as .a1_in1k"
         if weights := weights_of(model):
             form += f"; or build it in a function, and name that as module:function@{weights}"
-    return ModelLoadError(f"there is no model {model!r}: {reason}; name it as {form}")
+    return ModelLoadError(
+        f"there is no model {without_query(model)!r}: {reason}; name it as {form}"
+    )
 
 
 def model_of_object(name: str, given: object, options: RunOptions) -> LoadedModel:

@@ -29,7 +29,7 @@ _COMMIT = 40
 
 _EXTRAS = {
     **dict.fromkeys(("huggingface_hub", "timm", "torch", "torchvision", "transformers"), "hf"),
-    **dict.fromkeys(("joblib", "msgspec", "onnxruntime", "PIL", "tenacity"), "models"),
+    **dict.fromkeys(("httpx2", "joblib", "msgspec", "onnxruntime", "PIL", "tenacity"), "models"),
 }
 """Package -> the extra that installs it."""
 

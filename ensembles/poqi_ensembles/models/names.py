@@ -1,5 +1,7 @@
 """The forms in which a user names a model, such as ``hf:NAME``."""
 
+import hashlib
+import json
 import re
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
@@ -8,7 +10,7 @@ from types import MappingProxyType
 from typing import Literal, NamedTuple, Self, TypeAlias
 from urllib.parse import parse_qs, unquote_plus, urlsplit
 
-from poqi_common.words import without_passwords
+from poqi_common.words import OF_THE_CLIENT, without_passwords
 
 ModelForm: TypeAlias = Literal["function", "server", "chat", "hf", "torchvision", "onnx", "joblib"]
 
@@ -26,9 +28,6 @@ NO_PROGRAMS = (
     "you trust the file, load it in a module of your own, as in network = "
     "torch.export.load(FILE).module(), and name that as module:network"
 )
-
-OF_THE_CLIENT = ("alias", "key", "parallel", "prompt", "seconds", "system")
-"""Options after the address of a server that PoQI uses itself, and does not send."""
 
 _OF_TORCH = (".bin", ".ckpt", ".pt", ".pt2", ".pth", ".safetensors", ".tar", ".torchscript", ".ts")
 
@@ -58,7 +57,23 @@ def why_not_a_model(model: str) -> str:
     """Say what to write instead of a name that has none of :data:`FORMS`."""
     if Path(model).suffix.lower() in _OF_TORCH:
         return f"{model} alone is not a model: a state_dict lacks its architecture, {NO_PROGRAMS}"
-    return f"{model!r} is not a model; write {FORMS}"
+    return f"{without_query(model)!r} is not a model; write {FORMS}"
+
+
+def without_query(model: str) -> str:
+    """Return a name without its options, which can have keys even if its address is misspelt."""
+    return without_passwords(model.partition("?")[0])
+
+
+def file_name_for(name: str) -> str:
+    """Change a model's name so that it can be that of a file."""
+    return re.sub(r"[^\w .+@-]+", "_", name).strip(" ._")[:200] or "model"
+
+
+def long_name(model: str) -> str:
+    """Return the name of a model whose :func:`short_name` is taken."""
+    shown, hidden = without_passwords(model), digest_of_hidden(model)
+    return file_name_for(f"{shown[:190]}_{hidden[:8]}" if hidden else shown)
 
 
 def weights_of(model: str) -> str:
@@ -97,6 +112,18 @@ def answering_part(model: str) -> object:
     sent = {key: value for key, value in address.options.items() if key not in OF_THE_CLIENT}
     place = chat_route(address) if form == "chat" else address.place
     return name, place, address.fields, address.output, sent
+
+
+def digest_of_request(model: str) -> str:
+    """Return a digest of :func:`answering_part`, with the real values of the query."""
+    part = answering_part(re.sub(r"(https?://)[^/\s]*@", r"\1", model))
+    return hashlib.sha256(json.dumps(part, sort_keys=True).encode()).hexdigest()[:16]
+
+
+def digest_of_hidden(model: str) -> str:
+    """Return :func:`digest_of_request` if a model's shown name lacks a part of it; else ""."""
+    real = digest_of_request(model)
+    return "" if real == digest_of_request(without_passwords(model)) else real
 
 
 def address_of(model: str) -> "ModelAddress":

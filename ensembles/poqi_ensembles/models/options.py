@@ -3,11 +3,18 @@
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
-from poqi_common.words import joined, without_passwords
+from poqi_common.words import HIDDEN, joined
 from poqi_ensembles.models.images.preparation import STEPS
 from poqi_ensembles.models.inputs.input_set import InputSet
 from poqi_ensembles.models.model import ModelLoadError, RunOptions
-from poqi_ensembles.models.names import ModelAddress, ModelForm, address_of, form_of, weights_of
+from poqi_ensembles.models.names import (
+    ModelAddress,
+    ModelForm,
+    address_of,
+    form_of,
+    weights_of,
+    without_query,
+)
 from poqi_runner.errors import setting
 
 _OUTPUT = "#OUTPUT"
@@ -37,7 +44,12 @@ def check_options(model: str) -> None:
     given = _options_in(address_of(model))
     if form in ("chat", "server"):  # Any other parameter is for the server.
         given = [option for option in given if option in _OF_ANY_FORM]
-    _check(without_passwords(model), given, _TAKEN[form])
+    _check(without_query(model), given, _TAKEN[form])
+    if HIDDEN in [pair.rpartition("=")[2] for pair in address_of(model).query.split("&")]:
+        raise ModelLoadError(
+            f"{without_query(model)} has {HIDDEN} in its query, where PoQI has hidden a value; "
+            "write the value again"
+        )
 
 
 def check_taken(address: ModelAddress, what: str, taken: tuple[str, ...] = ()) -> None:

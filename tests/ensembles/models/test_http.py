@@ -13,7 +13,7 @@ from tests.ensembles.helpers.chat_servers import chat_server, reply
 def test_a_reply_that_ends_before_its_stated_length_is_no_answer():
     with (
         chat_server(lambda _: (200, 12, {"Content-Length": "3"})) as (api, _),
-        pytest.raises(ValueError, match="does not answer: IncompleteRead"),
+        pytest.raises(ValueError, match="does not answer"),
     ):
         exchange(api, Deadline(10))
 

@@ -10,7 +10,7 @@ from typing import NamedTuple, cast
 
 import numpy as np
 
-from poqi_common.words import inflected
+from poqi_common.words import inflected, without_passwords
 from poqi_ensembles.formats.cells import as_text
 from poqi_ensembles.formats.coded import text_of
 from poqi_ensembles.formats.numpy import table_of_arrays
@@ -385,7 +385,8 @@ def _version_of(saved: _Saved) -> str:
     )
     parts, digest = (
         [
-            model.get("name") or about.get("name"),
+            # A stored note can have a key in its name.
+            without_passwords(str(model.get("name") or about.get("name") or "")),
             about.get("served_as") or ", ".join(authors_in(about)),
         ],
         str(model.get("digest", "")),

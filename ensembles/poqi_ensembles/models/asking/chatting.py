@@ -41,7 +41,7 @@ class ChatModel(AnsweringModel):
         self._prompt = prompt_of(address, job.options)
         system = system_prompt_of(address, job.options)
         path = job.cache / f"{name}.npz"
-        file = CachedReplies(path, identity, self._prompt, system, job.options.classes)
+        file = CachedReplies(path, identity, address, self._prompt, system, job.options.classes)
         super().__init__(name, given, job, file)
         self._streak = FailureStreak()
         self._has_asked = False

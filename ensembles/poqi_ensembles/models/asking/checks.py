@@ -29,7 +29,7 @@ from poqi_ensembles.models.model import (
     RunOptions,
     are_unnamed,
 )
-from poqi_ensembles.models.names import ModelAddress, form_of, weights_of
+from poqi_ensembles.models.names import ModelAddress, digest_of_hidden, form_of, weights_of
 from poqi_ensembles.models.networks.forward import ForwardSignature
 from poqi_ensembles.models.networks.hub import HubModel, classes_in, kind_in, texts_in
 from poqi_ensembles.models.networks.torch import torch_device
@@ -64,6 +64,8 @@ def identity_of(model: object, options: RunOptions) -> Note | None:
         return None
     check_model(model)
     form, identity = form_of(model), Note(name=without_passwords(model))
+    if hidden := digest_of_hidden(model):
+        identity["request"] = hidden
     with naming_model(model):
         if form == "hf":
             hub = HubModel.of(model)

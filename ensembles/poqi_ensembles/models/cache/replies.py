@@ -13,9 +13,9 @@ grows.  Each line is a JSON object with:
 The outputs file is written from the log, and has the replies of the last run only.
 """
 
-import hashlib
 import json
-from collections.abc import Iterator, Mapping, Sequence
+import re
+from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from copy import deepcopy
 from dataclasses import replace
@@ -25,6 +25,7 @@ from zipfile import BadZipFile
 
 import numpy as np
 
+from poqi_common.fileio import write_file
 from poqi_core.version import format_fields
 from poqi_ensembles.formats.table import cleaned
 from poqi_ensembles.models.cache.authors import AUTHORS, rival_of
@@ -45,8 +46,15 @@ from poqi_ensembles.models.inputs.hashes import hash_of
 from poqi_ensembles.models.inputs.input_set import InputSet
 from poqi_ensembles.models.inputs.prompts import filled
 from poqi_ensembles.models.model import Author
-from poqi_ensembles.models.names import address_of, alias_of, answering_part, form_of
-from poqi_ensembles.models.tabular.rows import HASH_BYTES
+from poqi_ensembles.models.names import (
+    ModelAddress,
+    address_of,
+    alias_of,
+    digest_of_request,
+    file_name_for,
+    form_of,
+    long_name,
+)
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError, naming_errors, writing
 from poqi_runner.provenance import FORMAT, Note, check_format
@@ -55,6 +63,9 @@ _LOGGED = (AUTHORS, "served_as", "warnings")
 """Keys in the note about a model that stay true from run to run."""
 
 _ZERO = ("0", "0.0")
+
+_ONCE_HIDDEN = re.compile(r"([?&](api[-_]?key|code|sig|(access_)?token)=)[^&#\s]+")
+"""Pattern for the only values that releases up to 0.22 hide, also from the name of a log."""
 
 
 class _Entry(NamedTuple):
@@ -72,7 +83,13 @@ class CachedReplies(CachedAnswers):
     """Replies of one chat model.  The keys of its ``answers`` are the hashes of prompts."""
 
     def __init__(
-        self, path: Path, identity: Note, prompt: str, system: str, classes: Sequence[str]
+        self,
+        path: Path,
+        identity: Note,
+        address: ModelAddress,
+        prompt: str,
+        system: str,
+        classes: Sequence[str],
     ) -> None:
         """Read all that the model ``identity`` has replied, to these prompts or to others.
 
@@ -82,6 +99,8 @@ class CachedReplies(CachedAnswers):
         self._model, self._prompt, self._system = identity, prompt, system
         self._alias = alias_of(str(identity["name"]))
         self._log = _log_of(path.parent, identity)
+        self._is_shared = address.options.get("temperature", "0") in _ZERO
+        """False with a temperature, at which voters of one model are independent samples."""
         self._entries: list[_Entry] = []
         self._logged: set[bytes] = set()
         self._logged_about: Note = {}
@@ -98,8 +117,6 @@ class CachedReplies(CachedAnswers):
                 self._saved = arrays
             else:
                 self.change = "the model has changed"
-        # With a temperature, voters of one model are meant to be independent samples.
-        is_shared = address_of(str(self._model["name"])).options.get("temperature", "0") in _ZERO
         own: list[_Entry] = []
         others: list[_Entry] = []
         last: Note = {}
@@ -111,7 +128,7 @@ class CachedReplies(CachedAnswers):
                 continue
             if entry.fresh:
                 own, others = [] if is_own else own, []
-            if is_own or is_shared:
+            if is_own or self._is_shared:
                 (own if is_own else others).append(entry)
                 last = entry.about
         self._entries, self._logged_about = [*others, *own], last
@@ -242,6 +259,40 @@ def keep_replies(path: Path) -> None:
                 file.unlink()
 
 
+def claim_replies(path: Path, model: str, voters: Collection[str]) -> None:
+    """Move the replies that a release up to 0.22 has stored for a model to where they belong now.
+
+    Such a release has one log for addresses that differ only in a hidden value, so a voter takes
+    its own lines; without any, it takes those of the voters that this run lacks.  The name of a
+    voter, and of its file, could have the other values.
+
+    Raises:
+        DataError: a file cannot be read or written.
+    """
+    once = re.sub(r"(https?://)[^/\s]*@", r"\1", _ONCE_HIDDEN.sub(r"\1***", model))
+    voter = file_name_for(once) if path.stem == long_name(model) else path.stem
+    source, log = (_log_of(path.parent, {"name": name}) for name in (once, model))
+    if source == log and voter == path.stem:
+        return
+    file = path.with_name(f"{voter}.npz")
+    if file != path and _chat_model_in(file) and not path.exists():
+        keep_replies(file)
+        with writing(path):
+            file.rename(path)
+    entries = _with_aliases(source)
+    owners = {entry.voter for entry in entries}
+    is_new = voter not in owners and not log.exists()
+    taken = owners - {*voters} if is_new else owners & {voter}
+    renamed = [one._replace(voter=path.stem) if one.voter == voter else one for one in entries]
+    for entry, new in zip(entries, renamed, strict=True):
+        if entry.voter in taken and source != log:
+            _append(log, new)
+    if taken:
+        kept = renamed if source == log else [one for one in entries if one.voter not in taken]
+        with writing(source):
+            write_file(source, "".join(map(_line_of, kept)))
+
+
 def _chat_model_in(file: Path) -> Note:
     """Return the chat model whose answers a file has, from its note alone; empty for none."""
     with suppress(OSError, ValueError, KeyError, TypeError, EOFError, BadZipFile):
@@ -270,8 +321,8 @@ def _logged_part(about: Note) -> Note:
 
 
 def _log_of(folder: Path, model: Note) -> Path:
-    asked = json.dumps(answering_part(str(model["name"])), sort_keys=True)
-    return folder / f".replies-{hashlib.sha256(asked.encode()).hexdigest()[:HASH_BYTES]}.jsonl"
+    request = model.get("request") or digest_of_request(str(model["name"]))
+    return folder / f".replies-{request}.jsonl"
 
 
 def _entries_in(log: Path) -> Iterator[_Entry]:
@@ -320,12 +371,15 @@ def _with_aliases(log: Path) -> list[_Entry]:
     return entries
 
 
+def _line_of(entry: _Entry) -> str:
+    """Return a line of the log; its first line break ends what a killed run has left."""
+    replies = {key.hex(): said for key, said in entry.replies.items()}
+    return "\n" + json.dumps({**format_fields(FORMAT), **entry._asdict(), "replies": replies})
+
+
 def _append(log: Path, entry: _Entry) -> None:
     """Add a line in one write, so that runs at the same time lose nothing."""
-    replies = {key.hex(): said for key, said in entry.replies.items()}
-    line = json.dumps({**format_fields(FORMAT), **entry._asdict(), "replies": replies})
     with writing(log):
         log.parent.mkdir(parents=True, exist_ok=True)
         with log.open("ab") as file:
-            # The first line break ends what a killed run has left.
-            file.write(f"\n{line}".encode())
+            file.write(_line_of(entry).encode())

@@ -9,10 +9,11 @@ from math import inf
 from types import MappingProxyType
 from typing import NamedTuple
 from urllib.parse import urlsplit
+from warnings import warn
 
 from msgspec import Struct, convert
 
-from poqi_common.words import listed, without_passwords
+from poqi_common.words import OF_THE_CLIENT, listed, without_passwords
 from poqi_ensembles.models.inputs.prompts import filled, prompt_of, system_prompt_of
 from poqi_ensembles.models.model import (
     Author,
@@ -24,8 +25,14 @@ from poqi_ensembles.models.model import (
     RunOptions,
     UnansweredError,
 )
-from poqi_ensembles.models.names import OF_THE_CLIENT, ModelAddress, chat_route
-from poqi_ensembles.models.servers.http import exchange, pacer_for, reason_in, seconds_of_node
+from poqi_ensembles.models.names import ModelAddress, chat_route
+from poqi_ensembles.models.servers.http import (
+    exchange,
+    pacer_for,
+    reason_in,
+    seconds_of_node,
+    values_in,
+)
 from poqi_ensembles.models.servers.pacing import (
     AT_ONCE,
     Deadline,
@@ -56,6 +63,11 @@ _OF_THE_BODY = re.compile(
 
 _OF_THE_QUERY = re.compile(r".*[-.].*|api_?(version|key)|code|sig|(access_)?token|model|messages")
 """Pattern for the parameters that only an address can mean.  Any others are sent both ways."""
+
+_LIMIT = re.compile(r"max_(\w+_)?tokens|(n|num)_predict")
+"""Pattern for the fields that limit the length of a reply."""
+
+_TEMPERATURE = "temperature"
 
 
 class _Part(Struct):
@@ -113,7 +125,7 @@ def choose(
 
     The class is found in the text by :func:`poqi.match_option`.  An answer is None if the model
     names no class or several, refuses, is cut off, or times out.  Requests are retried if the API
-    is busy, or if it rejects the ``temperature`` parameter, which is then left out.
+    is busy, or if it rejects the ``temperature`` parameter, which is then left out with a warning.
 
     Arguments:
         questions: a question for each input, including the text to classify.
@@ -131,6 +143,7 @@ def choose(
         seconds = seconds_of_node() or _SECONDS
     client = ChatClient(api, model, key, Pacer(seconds, is_per_batch=True), tries=inf)
     said = client.replies_to([*questions])
+    _warn_of(client, model)
     if said and not any(isinstance(reply, ChatReply | _UnfinishedError) for reply in said):
         raise LanguageModelError(str(said[0]))
     return _as_replies(said).among(classes)
@@ -147,12 +160,18 @@ def load_chat(model: str, options: RunOptions) -> LoadedModel:
 
     def answer(inputs: InputBatch) -> Replies:
         said = client.replies_to([filled(prompt, value, options.classes) for value in inputs])
+        _warn_of(client, ModelAddress.of_chat(model)[0])
         # Outside a node, further inputs show whether the fault is the server's.
         if seconds_of_node() and all(_is_about_all(reply, len(said)) for reply in said):
             raise UnansweredError(said[0])
         return _as_replies(said)
 
-    return LoadedModel(answer, kind="texts", warnings=client.warnings)
+    return LoadedModel(answer, kind="texts")
+
+
+def _warn_of(client: "ChatClient", model: str) -> None:
+    for warning in client.warnings():
+        warn(f"{model}: {warning}", stacklevel=3)
 
 
 def client_for(model: str, options: RunOptions) -> "ChatClient":
@@ -206,9 +225,24 @@ def _key_for(address: ModelAddress) -> str | None:
     variable = address.options.get("key", "OPENAI_API_KEY" if is_openai else "")
     if variable and not os.environ.get(variable, "").strip():
         # The user may have written the key itself, which must not get into a log.
-        called = variable if variable.isupper() and variable.isidentifier() else "after key="
+        called = "after key=" if "key" in address.options else variable
         raise ModelLoadError(f"the environment variable {called} must hold the API key")
     return os.environ[variable].strip() if variable else None
+
+
+def _blamed_in(refusal: RefusedError, texts: Sequence[str]) -> set[str]:
+    """Return the words by which a refusal can name a field, apart from the ``texts`` it quotes."""
+    if refusal.status not in (400, 422):
+        return set()
+    with suppress(ValueError, LookupError, TypeError):
+        if field := json.loads(refusal.words)["error"]["param"]:
+            return {str(field)}
+    words = refusal.words
+    for text in texts:
+        for quoted in {text, json.dumps(text)[1:-1], json.dumps(text, ensure_ascii=False)[1:-1]}:
+            # A short text can also be a part of a field's name.
+            words = re.sub(rf"(?<!\w){re.escape(quoted)}(?!\w)", " ", words)
+    return {*re.findall(r"\w+", words)}
 
 
 def _is_about_all(reply: ChatReply | ValueError, questions: int) -> bool:
@@ -235,10 +269,14 @@ class ChatClient:
         self._api, self._pacer = api, pacer
         self._preamble = [{"role": "system", "content": system}] if system else []
         self._public = without_passwords(api.partition("?")[0])
-        self._fields = {"temperature": 0, **settings, "model": model}
+        self._fields = {_TEMPERATURE: 0, **settings, "model": model}
+        texts = (one if isinstance(one, str) else json.dumps(one) for one in settings.values())
+        self._values = [*texts, *values_in(api.partition("?")[2])]
+        """What the user has written after the address, which no message repeats."""
         self._guessed = {name for name in settings if not _OF_THE_BODY.fullmatch(name)}
         """Fields that are also in the query, where they may belong."""
-        self._optional = self._guessed | ({"temperature"} - settings.keys())
+        self._optional = self._guessed | ({_TEMPERATURE} - settings.keys())
+        """Fields that a request can do without, until the server has accepted one with them."""
         self._refused: frozenset[str] = frozenset()
         self._head = {"Authorization": f"Bearer {key}"} if key else {}
         if key and "api-version=" in api:  # Azure has its own header for keys.
@@ -256,38 +294,69 @@ class ChatClient:
         for number, reply in self._pacer.stream(self._answer, take):
             yield number, _with_advice(reply)
 
-    def _answer(self, question: str, deadline: Deadline) -> ChatReply | ValueError:
+    def _answer(
+        self, question: str, deadline: Deadline, left_out: frozenset[str] = frozenset()
+    ) -> ChatReply | ValueError:
         """Send a question, and return the whole reply, or why there is none.
 
         Raises:
             OverloadedError: the server is busy or late.
         """
-        fields = {name: one for name, one in self._fields.items() if name not in self._refused}
+        left_out |= self._refused
+        fields = {name: one for name, one in self._fields.items() if name not in left_out}
         messages = [*self._preamble, {"role": "user", "content": question}]
-        body = json.dumps({**fields, "messages": messages}).encode()
+        usual = {name: one for name, one in fields.items() if name not in self._guessed}
         try:
             reply = exchange(
-                self._api, deadline, body, self._head, tries=self._tries, expects_json=True
+                self._api,
+                deadline,
+                json.dumps({**fields, "messages": messages}).encode(),
+                self._head,
+                tries=self._tries,
+                expects_json=True,
+                body_for_others=json.dumps({**usual, "messages": messages}).encode(),
+                values=self._values,
             )
+            # Only a success shows that these fields were the reason of a refusal.
+            self._refused |= left_out
+            self._optional = self._optional - fields.keys()
             return self._reply_in(reply.body)
         except OverloadedError:
             raise
         except RefusedError as refusal:
             if refusal.status in _ABOUT_ALL:
                 return UnansweredError(refusal)
-            named = self._optional & fields.keys() & {*re.findall(r"\w+", refusal.words)}
-            if refusal.status not in (400, 422) or not named:
+            blamed = _blamed_in(refusal, [message["content"] for message in messages])
+            named = self._optional & fields.keys() & blamed
+            if not named:
                 return refusal
-            self._refused |= named
-            return self._answer(question, deadline)
+            # Some refusals quote the whole request, so the temperature goes last.
+            return self._answer(question, deadline, left_out | (named - {_TEMPERATURE} or named))
         except ValueError as error:
             return error
 
     def warnings(self) -> list[str]:
-        """Say which of the user's options the model has not got."""
+        """Say which fields the model has not got."""
+        warnings = []
+        if _TEMPERATURE in self._refused:
+            warnings.append(
+                "its server refuses the temperature 0, so the replies are drawn at the server's "
+                "own temperature, and can differ if they are asked for again"
+            )
         if refused := sorted(self._refused & self._guessed):
-            return [f"its server refuses {listed(refused)} in a request, so only the query has it"]
-        return []
+            warnings.append(
+                f"its server refuses {listed(refused)} in a request, so only the query has it"
+            )
+        return warnings
+
+    def _name_limit(self) -> str:
+        """Say which limit has cut a reply off, and how to raise it."""
+        if given := [f"{name}=N" for name in self._fields if _LIMIT.fullmatch(name)]:
+            return f"; a higher {' or '.join(given)} in its query allows more"
+        return (
+            " at the server's own limit; max_completion_tokens=N in its query allows more, or "
+            "max_tokens=N if the server knows only that"
+        )
 
     def _reply_in(self, body: bytes) -> ChatReply:
         """Read the body of a reply.
@@ -298,14 +367,14 @@ class ChatClient:
         try:
             completion = convert(json.loads(body), _Completion)
         except ValueError as error:
-            reason = reason_in(body.decode(errors="replace")) or error
+            reason = reason_in(body.decode(errors="replace"), self._values) or error
             raise ValueError(f"{self._public} does not answer like a chat API: {reason}") from None
         if not completion.choices:
             raise _UnfinishedError("the reply is empty")
         content = completion.choices[0].message.content
         end = completion.choices[0].finish_reason
         if end and not _FINISHED.match(end):
-            hint = "; the option max_tokens=N in its query allows more" if end == "length" else ""
+            hint = self._name_limit() if end == "length" else ""
             raise _UnfinishedError(f"the reply was cut off or filtered ({end}){hint}")
         if isinstance(content, list):
             content = "".join(part.text for part in content if part.type in ("text", "output_text"))

@@ -1,23 +1,24 @@
 """The one client for model servers: it keeps its deadline, and waits while a server is busy."""
 
+import asyncio
 import json
+import logging
 import os
+import re
 from base64 import b64encode
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from contextlib import suppress
+from contextvars import ContextVar
 from functools import cache
-from http.client import HTTPConnection, HTTPException, HTTPResponse, HTTPSConnection, IncompleteRead
 from itertools import count
-from socket import SHUT_RDWR, gaierror, socket
-from threading import local
-from time import monotonic
+from socket import gaierror
 from typing import NamedTuple
-from urllib.error import HTTPError, URLError
-from urllib.parse import unquote, urlsplit
-from urllib.request import HTTPHandler, HTTPSHandler, OpenerDirector, Request, build_opener
+from urllib.parse import unquote, unquote_plus, urlsplit
+
+import httpx2
 
 from poqi_common.retry import TransientError, retry, retry_after
-from poqi_common.words import without_passwords
+from poqi_common.words import HIDDEN, without_passwords
 from poqi_core.version import __version__
 from poqi_ensembles.models.model import (
     MODEL_SECONDS,
@@ -52,19 +53,32 @@ _LONGEST_REASON = 300
 
 _MOST_AT_ONCE = 256
 
-_SECRETS = ("Authorization", "api-key")
+_MOST_REDIRECTS = 10
+
+_SECRETS = ("authorization", "api-key")
 """Headers that a redirection must not take to another server."""
 
-_of_thread = local()
-"""Has ``sockets``, the list in which a thread notes the connections of its request."""
+_LONGEST_WORD = 5
+"""Length up to which a value is hidden in a server's words only where it stands alone."""
+
+_is_asking = ContextVar("is_asking", default=False)
+
+# The client logs whole addresses, which a model's own logging.basicConfig() would print.
+logging.getLogger("httpx2").addFilter(lambda _: not _is_asking.get())
+
+_tls_context = cache(httpx2.create_ssl_context)
 
 
 class HttpReply(NamedTuple):
-    """What a server replies; the names of the ``headers`` are in lower case."""
+    """What a server replies; the names of the ``headers`` are in lower case.
+
+    ``moved_to`` is the address that has replied after a redirection, without its query; or "".
+    """
 
     status: int
     headers: Mapping[str, str]
     body: bytes
+    moved_to: str = ""
 
 
 def seconds_of_node() -> float | None:
@@ -106,6 +120,8 @@ def exchange(
     *,
     tries: float = 1,
     expects_json: bool = False,
+    body_for_others: bytes | None = None,
+    values: Iterable[str] = (),
 ) -> HttpReply:
     """Send a request, and return the successful reply before the deadline.
 
@@ -113,49 +129,58 @@ def exchange(
     status 408 or any from 500 on, ``tries`` times.  No request is sent before a ``Retry-After``
     allows.  With ``expects_json``, a reply whose JSON breaks off counts as a lost connection.
 
+    After a redirection, another server gets no key and no parameter of the query, and
+    ``body_for_others`` if that is given.  No error repeats these, or the further ``values``.
+
     Raises:
         UnansweredError: the server is unreachable, busy or late.
         RefusedError: it refuses the request.
     """
     parts = urlsplit(address)
     public = without_passwords(address.partition("?")[0])
-    sent = {"User-Agent": f"poqi/{__version__}", "Content-Type": "application/json"}
+    sent = {"user-agent": f"poqi/{__version__}", "content-type": "application/json"}
     if parts.username is not None:
         login = unquote(f"{parts.username}:{parts.password or ''}")
-        sent["Authorization"] = f"Basic {b64encode(login.encode()).decode()}"
-    sent |= headers or {}
-    secrets = {name: sent.pop(name) for name in _SECRETS if name in sent}
+        sent["authorization"] = f"Basic {b64encode(login.encode()).decode()}"
+    sent |= {name.lower(): value for name, value in (headers or {}).items()}
+    keys = [sent[name].split()[-1] for name in _SECRETS if name in sent]
+    secrets = [*keys, *values, *values_in(parts.query)]
+    url = f"{public}?{parts.query}" if parts.query else public
     failures = count(1)
 
+    def send(_: None) -> HttpReply:
+        method = "GET" if body is None else "POST"
+        request = httpx2.Request(method, url, content=body, headers=sent)
+        return asyncio.run(_in_time(request, body_for_others, deadline))
+
     def attempt() -> HttpReply:
-        request = Request(f"{public}?{parts.query}" if parts.query else public, body, sent)
-        for name, secret in secrets.items():
-            request.add_unredirected_header(name, secret)
         problem: ValueError
         pause = None
         deadline.pause.wait(deadline)
         try:
-            reply = _in_time(request, deadline)
+            # The caller's thread may already run an event loop, as in a notebook.
+            (reply,) = in_threads(send, [None], deadline=deadline)
             if expects_json and _breaks_off(reply):
-                raise HTTPException("its reply breaks off")
+                raise httpx2.ReadError("its reply breaks off")
         except TimeoutError:
             raise LateError(f"{public} does not answer in time") from None
-        except (OSError, HTTPException) as error:
+        except (OSError, httpx2.HTTPError, httpx2.InvalidURL) as error:
             # A closed connection may be temporary too: Docker opens a container's port before
             # the server listens.
-            cause = error.reason if isinstance(error, URLError) else error
+            cause = _first_cause(error)
             is_absent = isinstance(cause, ConnectionRefusedError | gaierror)
             kind = NoServerError if is_absent else UnansweredError
-            problem = kind(f"{public} does not answer: {cause}")
+            reason = "Connection refused" if isinstance(cause, ConnectionRefusedError) else error
+            problem = kind(
+                f"{public} does not answer: {_hide(secrets, str(reason) or repr(cause))}"
+            )
         else:
             status = _status_of_failure(reply)
             if status is None:
                 return reply
-            words = reply.body.decode(errors="replace")
-            for secret in secrets.values():
-                words = words.replace(secret.split()[-1], "***")
-            problem = _refusal(public, status, words)
-            if asked := retry_after(reply.headers.get("retry-after", "")):
+            who = f"{public} redirects to {reply.moved_to}, which" if reply.moved_to else public
+            problem = _refusal(who, status, reply.body.decode(errors="replace"), secrets)
+            if asked := _requested_pause(reply.headers):
                 deadline.pause.extend(asked, str(problem))
             if isinstance(problem, OverloadedError):
                 raise TransientError(problem, asked)
@@ -206,8 +231,14 @@ def _status_of_failure(reply: HttpReply) -> int | None:
     return int(code) if code.isdecimal() and 400 <= int(code) < 600 else reply.status
 
 
-def _refusal(address: str, status: int, words: str) -> ValueError:
-    message = f"{address} refuses: {status} {reason_in(words)}".rstrip()
+def _requested_pause(headers: Mapping[str, str]) -> float | None:
+    """Return the seconds for which a server wants no request; OpenAI's own header is finer."""
+    milliseconds = retry_after(headers.get("retry-after-ms", ""))
+    return milliseconds / 1000 if milliseconds else retry_after(headers.get("retry-after", ""))
+
+
+def _refusal(who: str, status: int, words: str, secrets: Iterable[str]) -> ValueError:
+    message = f"{who} refuses: {status} {reason_in(words, secrets)}".rstrip()
     if status in _BUSY and not _lacks_credit(words):
         return OverloadedError(message)
     if status in _BUSY or status > max(_BROKEN):
@@ -227,77 +258,81 @@ def _lacks_credit(words: str) -> bool:
         return False
 
 
-def _in_time(request: Request, deadline: Deadline) -> HttpReply:
+async def _in_time(
+    request: httpx2.Request, body_for_others: bytes | None, deadline: Deadline
+) -> HttpReply:
     """Send a request once, and hang up at the deadline, so that the server stops working on it."""
-    sockets: list[socket] = []
-
-    def receive(_: None) -> HttpReply:
-        _of_thread.sockets = sockets
-        return _received(request, deadline)
-
-    try:
-        return in_threads(receive, [None], deadline=deadline)[0]
-    except TimeoutError:
-        for connection in sockets:
-            with suppress(OSError):
-                connection.shutdown(SHUT_RDWR)
-        raise
+    _is_asking.set(True)
+    # The client's own timeouts start anew with each byte, and gateways send blank lines.
+    task = asyncio.create_task(_followed(request, body_for_others))
+    while not task.done():
+        if (left := deadline.left()) <= 0:  # It moves with each reply to another request.
+            task.cancel()
+            await asyncio.gather(task, return_exceptions=True)
+            raise TimeoutError
+        await asyncio.wait([task], timeout=left)
+    return task.result()
 
 
-def _received(request: Request, deadline: Deadline) -> HttpReply:
-    """Send a request once, and read the reply until the deadline at most."""
-    seconds = deadline.latest - monotonic()
-    if seconds <= 0:
-        raise TimeoutError
-    reply: HTTPResponse | HTTPError
-    try:
-        reply = _opener().open(request, timeout=seconds)
-    except HTTPError as refusal:
-        reply = refusal
-    with reply:
-        parts = []
-        # The timeout of a socket starts anew with each byte, and gateways send blank lines.
-        while part := reply.read1(1 << 20):
-            parts.append(part)
-            if deadline.left() < 0:
-                raise TimeoutError
-        # Unlike read, read1 takes a connection that ends too early for the end of the body.
-        if not isinstance(reply, HTTPError) and reply.length:
-            raise IncompleteRead(b"".join(parts), reply.length)
-        headers = {name.lower(): value for name, value in reply.headers.items()}
-        return HttpReply(reply.status or 0, headers, b"".join(parts))
+async def _followed(first: httpx2.Request, body_for_others: bytes | None) -> HttpReply:
+    """Send a request, and follow its redirections."""
+    request = first
+    async with httpx2.AsyncClient(verify=_tls_context(), timeout=None) as client:
+        for _ in range(_MOST_REDIRECTS):
+            reply = await client.send(request)
+            if reply.next_request is None:
+                moved_to = "" if request is first else str(request.url).partition("?")[0]
+                return HttpReply(
+                    reply.status_code, reply.headers, reply.content, without_passwords(moved_to)
+                )
+            request = reply.next_request
+            if not _is_same_server(first.url, request.url):
+                request = _for_others(request, first.url, body_for_others or first.content)
+    raise httpx2.TooManyRedirects("its redirections do not end")
 
 
-class _NotedConnection(HTTPConnection):
-    """Connection that another thread can end; urllib does not hand out its socket."""
-
-    def connect(self) -> None:
-        super().connect()
-        _of_thread.sockets.append(self.sock)
+def _is_same_server(first: httpx2.URL, other: httpx2.URL) -> bool:
+    """Return whether two addresses have one host and port; the second may add TLS."""
+    is_as_safe = other.scheme in (first.scheme, "https")
+    return is_as_safe and (first.host, first.port) == (other.host, other.port)
 
 
-class _NotedTlsConnection(HTTPSConnection):
-    def connect(self) -> None:
-        super().connect()
-        _of_thread.sockets.append(self.sock)
+def _for_others(request: httpx2.Request, first: httpx2.URL, body: bytes) -> httpx2.Request:
+    """Return a redirected request without what was meant for the ``first`` address alone."""
+    own = {*first.params.multi_items()}
+    # The other parameters keep their spelling, which a signature can cover.
+    pairs = request.url.query.split(b"&")
+    kept = b"&".join(one for one in pairs if own.isdisjoint(httpx2.QueryParams(one).multi_items()))
+    dropped = (*_SECRETS, "content-length")
+    return httpx2.Request(
+        request.method,
+        request.url.copy_with(query=kept or None),
+        content=body if request.method == "POST" else None,
+        headers={name: value for name, value in request.headers.items() if name not in dropped},
+    )
 
 
-class _Handler(HTTPHandler):
-    def http_open(self, req: Request) -> HTTPResponse:
-        return self.do_open(_NotedConnection, req)
+def _first_cause(error: BaseException) -> BaseException:
+    """Return the error of the system, which the client has wrapped in several of its own."""
+    inner = error.exceptions[0] if isinstance(error, BaseExceptionGroup) else None
+    inner = inner or error.__cause__ or error.__context__
+    return _first_cause(inner) if inner and not isinstance(error, gaierror) else error
 
 
-class _TlsHandler(HTTPSHandler):
-    def https_open(self, req: Request) -> HTTPResponse:
-        return self.do_open(_NotedTlsConnection, req, context=vars(self).get("_context"))
+def values_in(query: str) -> list[str]:
+    """Return the values of a query, as they are written and as a server reads them."""
+    written = [pair.partition("=")[2] or pair for pair in query.split("&")]
+    return [*written, *map(unquote, written), *map(unquote_plus, written)]
 
 
-@cache
-def _opener() -> OpenerDirector:
-    return build_opener(_Handler, _TlsHandler)
+def _hide(secrets: Iterable[str], text: str) -> str:
+    for secret in sorted(filter(None, secrets), key=len, reverse=True):
+        alone = rf"(?<!\w){re.escape(secret)}(?!\w)"
+        text = re.sub(alone if len(secret) <= _LONGEST_WORD else re.escape(secret), HIDDEN, text)
+    return text
 
 
-def reason_in(words: str) -> str:
+def reason_in(words: str, secrets: Iterable[str]) -> str:
     """Extract the reason from a refusal: the message in its JSON, or else its last line."""
     try:
         reason = json.loads(words)
@@ -305,4 +340,4 @@ def reason_in(words: str) -> str:
         reason = "" if words.lstrip().startswith("<") else words.strip().rpartition("\n")[2]
     for field in ("error", "detail", "message"):
         reason = reason.get(field) or reason if isinstance(reason, dict) else reason
-    return " ".join(str(reason).split())[:_LONGEST_REASON]
+    return " ".join(_hide(secrets, str(reason)).split())[:_LONGEST_REASON]

@@ -13,7 +13,7 @@ from typing import TypeVar, cast
 import numpy as np
 from msgspec import Struct, convert
 
-from poqi_common.words import without_passwords
+from poqi_common.words import OF_THE_CLIENT, without_passwords
 from poqi_ensembles.models.inputs.tensors import (
     NUMPY_TYPES,
     Feed,
@@ -24,7 +24,7 @@ from poqi_ensembles.models.inputs.tensors import (
     feed_of,
 )
 from poqi_ensembles.models.model import Author, Features, InputBatch, UnansweredError, note_replies
-from poqi_ensembles.models.names import OF_THE_CLIENT, ModelAddress
+from poqi_ensembles.models.names import ModelAddress
 from poqi_ensembles.models.servers.http import exchange, pacer_for, seconds_for
 from poqi_ensembles.models.servers.pacing import Deadline, OverloadedError
 
