@@ -34,7 +34,8 @@ _EXTRAS = {
     "torch": "runner",
     "torchvision": "runner",
     **dict.fromkeys(
-        ("aiohttp", "cryptography", "msgspec", "nacl", "PIL", "tenacity", "uvloop"), "cluster"
+        ("aiohttp", "cryptography", "httpx2", "msgspec", "nacl", "PIL", "tenacity", "uvloop"),
+        "cluster",
     ),
 }
 """Optional package -> the extra that installs it."""
@@ -156,12 +157,14 @@ def _failed(error: BaseException, arguments: Sequence[str]) -> str:
     from pathlib import Path
     from shlex import join
 
+    from poqi_common.words import without_passwords
+
     frame = traceback.extract_tb(error.__traceback__)[-1]
     message = " ".join(str(error).split())
     return (
         f"internal error: {type(error).__name__}: {message} ({Path(frame.filename).name}, line "
         f"{frame.lineno}); please report it with the command that reproduces it: "
-        f"{join(['poqi', *arguments])}"
+        f"{without_passwords(join(['poqi', *arguments]))}"
     )
 
 

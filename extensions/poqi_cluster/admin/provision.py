@@ -38,6 +38,7 @@ from poqi_cluster.membership.keys import (
 from poqi_cluster.monitoring.metrics import NodeStatus
 from poqi_cluster.storage.lock import lock_folder
 from poqi_common.errors import CommandError
+from poqi_common.words import without_passwords
 
 _EVERYWHERE = ("0.0.0.0", "::", "[::]", "*")
 """Values of the setting ``listen`` that hold on any machine."""
@@ -124,7 +125,8 @@ def notes_on(operator: Operator, path: Path) -> Iterator[str]:
     """Yield lines about the settings of the new node in ``path``, for its operator to check."""
     node = read_node_file(path)
     listens = f", and listens at {node.listen}" if node.listen else ""
-    yield f"it has the model {node.model}{listens}; {path / NODE_FILE} has its settings"
+    model = without_passwords(node.model)
+    yield f"it has the model {model}{listens}; {path / NODE_FILE} has its settings"
     has_clients = any(one.named_clients for one in operator.answering.values())
     if has_clients and not (path / CLIENTS_FILE).exists():
         yield f"copy {CLIENTS_FILE} into its folder from the machine of a running node"

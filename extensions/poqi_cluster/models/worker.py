@@ -30,7 +30,7 @@ from poqi_cluster.models.labels import Labels as Labels
 from poqi_cluster.models.labels import ModelAnswer, labels_from_numbers, read_answer
 from poqi_cluster.models.process import FunctionProcess, ProcessEndedError
 from poqi_cluster.monitoring.log import LOG
-from poqi_common.words import counted, listed
+from poqi_common.words import counted, listed, without_passwords
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_ensembles.models.load import load_model
 from poqi_ensembles.models.model import (
@@ -291,7 +291,10 @@ class ModelProcess(FunctionProcess[Inputs, ModelAnswer]):
         """
         load_it = partial(_classifier, model, tuple(classes), decimals, seconds)
         super().__init__(
-            f"the model {model}", seconds, partial(with_digest, model, load_it), _LOADING
+            f"the model {without_passwords(model)}",
+            seconds,
+            partial(with_digest, model, load_it),
+            _LOADING,
         )
         self.name = model
         self._latest = _LatestLoad()

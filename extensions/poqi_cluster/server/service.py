@@ -23,6 +23,7 @@ from poqi_cluster.monitoring.log import LOG
 from poqi_cluster.monitoring.metrics import NodeStatus
 from poqi_cluster.node.loop import ClusterNode
 from poqi_cluster.server.health import CHECK_EVERY, ProblemDetector, problems_of
+from poqi_common.words import without_passwords
 from poqi_core.version import __version__
 
 
@@ -125,7 +126,7 @@ class Service:
         self.clients, listens = clients, self.node.folder
         if self.node.history:
             self.node.history.pruner.limits = Retention.of(folder)
-        known = f"model {folder.model}; clients: {len(clients.known)}"
+        known = f"model {without_passwords(folder.model)}; clients: {len(clients.known)}"
         LOG.info("the settings were reloaded: %s", known)
         if (folder.listen, folder.listen_http) != (listens.listen, listens.listen_http):
             LOG.warning("restart the node to let it listen at its new address")

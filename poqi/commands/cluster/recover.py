@@ -17,7 +17,7 @@ from poqi_cluster.admin.recovery import recover
 from poqi_cluster.history.pruning import Retention
 from poqi_common.errors import Exit
 from poqi_common.terminal import print_message
-from poqi_common.words import counted
+from poqi_common.words import counted, without_passwords
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -45,7 +45,8 @@ def run(arguments: argparse.Namespace) -> int:
     for number, node in made.stay.items():
         print_message(f"node {number} is kept: {node.path}")
     for number, node in made.new.items():
-        print_message(f"node {number} is new: {node.path}, with the model {node.model}")
+        model = without_passwords(node.model)
+        print_message(f"node {number} is new: {node.path}, with the model {model}")
     print_message(
         f"it resumes after sample {made.sample - 1}: decisions that only the lost nodes knew are "
         "gone, so the most recent inputs can get different labels; earlier certificates stay "

@@ -20,7 +20,7 @@ from poqi_cluster.monitoring.metrics import HistoryStatus
 from poqi_common.errors import Exit
 from poqi_common.progress import TaskProgress
 from poqi_common.terminal import print_message
-from poqi_common.words import counted
+from poqi_common.words import counted, without_passwords
 from poqi_core.version import format_fields
 from poqi_ensembles.models.load import kind_of_digest
 
@@ -72,7 +72,8 @@ def run(arguments: argparse.Namespace) -> int:
                 if status.model:
                     digest = status.model_digest
                     digest = digest and f" ({kind_of_digest(digest)} {digest[:12]})"
-                    print_message(f"        model {status.model}{digest}; lag {status.lag}")
+                    model = without_passwords(status.model)
+                    print_message(f"        model {model}{digest}; lag {status.lag}")
                 if status.history and status.history.origin:
                     print_message(f"        {_history_line(status.history)}")
                 for problem in status.problems:
