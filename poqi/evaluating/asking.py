@@ -97,7 +97,8 @@ def ask_models(
     if min(asked.unanswered.values()) == len(asked.inputs):
         raise CommandError("no model has answered any input")
     if job.has_classes and not (asked.classes or source.truth):
-        _say_folders(asked)
+        with _as_command_errors():
+            _say_folders(asked)
     # The options that describe a table were about the inputs, not about the saved answers.
     answered = replace(
         source,

@@ -53,8 +53,9 @@ from poqi_ensembles.models.names import (
     form_of,
     long_name,
     short_name,
+    weights_of,
 )
-from poqi_ensembles.models.options import unprepared_checkpoints, unused_prompts
+from poqi_ensembles.models.options import unused_prompts
 from poqi_ensembles.models.result import AskedModels
 from poqi_runner.errors import DataError, setting
 
@@ -99,8 +100,9 @@ def ask(
 ) -> AskedModels:
     """Run models on inputs, and return their answers, on which :func:`poqi.agree` votes.
 
-    A model is asked only about the inputs for which the cache has no answer yet.  An input on which
-    it fails gets no answer, with a warning.
+    A model is asked only about the inputs for which the cache has no answer yet; a server other
+    than a chat model, or a function that opens a connection, is asked about all.  An input on which
+    a model fails gets no answer, with a warning.
 
     Args:
         models: a list, or a dict by name.  A model is ``"module:function"``, ``"hf:NAME"``,
@@ -125,7 +127,7 @@ def ask(
         device: where models of torch, Hugging Face and ONNX run, such as ``"cuda:1"``.
         prepare: how models of torch and ONNX get images: a dict with ``resize``,
             ``interpolation``, ``crop``, ``scale``, ``mean`` and ``std``; or a transform of Pillow
-            images.
+            images.  A network needs it unless the steps come with its weights.
         prompt: for chat models, a text with ``{input}`` or the names of columns, or its file.
         system: for chat models, the system prompt, or its file.
 
@@ -200,7 +202,6 @@ def ask_in_turn(
         outlooks = {name: model.outlook() for name, model in waiting.items()}
         classes = _checked_classes(outlooks, inputs, job)
     warnings = [*_warnings_about_inputs(inputs, needs, job), *unused_prompts(named, job.options)]
-    warnings += unprepared_checkpoints(named, job.options, job.paper_steps)
     first_prompts = _first_prompts(prompts, inputs, job.options)
     systems = {name: system for name, system in systems.items() if system}
     kinds = {name: outlook.kind for name, outlook in outlooks.items()}
@@ -290,7 +291,7 @@ def _with_their_caches(named: Mapping[str, object], job: Job) -> dict[str, Answe
         if _is_chat(model):
             models[name] = ChatModel(name, str(model), job)
             continue
-        module = file_of(str(model)) if module_of(model) else None
+        module = file_of(str(model)) if module_of(model) and not weights_of(str(model)) else None
         folder = folder_of(module) if module else None
         weights = below.setdefault(folder, WeightFiles(folder, job.own_files)) if folder else None
         models[name] = CalledModel(name, model, job, Dependencies(environment), weights)

@@ -13,6 +13,7 @@ from warnings import catch_warnings
 
 from poqi_ensembles.models.cache.reads import Reads, is_installed, is_users
 from poqi_ensembles.models.estimators.estimator import model_of_estimator
+from poqi_ensembles.models.images.preparation import UsualSteps
 from poqi_ensembles.models.model import LoadedModel, ModelLoadError, RunOptions
 from poqi_ensembles.models.names import ModelAddress, weights_of, without_query
 from poqi_ensembles.models.networks.onnx import companions_of
@@ -49,7 +50,7 @@ def load_function(model: str, options: RunOptions) -> LoadedModel:
     except (ImportError, AttributeError, ValueError) as error:
         raise no_function(model, error) from None
     if weights := weights_of(model):
-        return model_of_trained(network_with(given, weights), address, options)
+        return model_of_trained(network_with(given, weights), address, options, UsualSteps())
     if is_network(given):
         return model_of_trained(TrainedNetwork(given), address, options)
     if not callable(given) and hasattr(given, "predict"):

@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, S
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from math import inf
+from operator import call
 from threading import get_ident
 from time import monotonic
 from traceback import clear_frames
@@ -131,6 +132,9 @@ class LoadedModel:
         forward: for a network, the method whose signature says what it takes.
         prepare_image: for a network, prepares one image as ``function`` does.
         has_own_steps: True if the user has said how the model gets its images.
+        lacks_steps: True for a network if neither the user nor its weights say that.
+        on_own_pixels: takes the place of ``function`` for the user's own tensors of pixels.
+        with_colours: makes a call that prepares images, in the colours that the network takes.
     """
 
     function: Callable[[InputBatch], object]
@@ -148,6 +152,9 @@ class LoadedModel:
     forward: Callable[[object], object] | None = None
     prepare_image: Callable[[object], object] | None = None
     has_own_steps: bool = False
+    lacks_steps: bool = False
+    on_own_pixels: Callable[[InputBatch], object] | None = None
+    with_colours: Callable[[Callable[[], object]], object] = call
 
     def __call__(self, inputs: InputBatch) -> object:
         """Return what the model answers."""

@@ -1,7 +1,6 @@
 """Which options each form of model takes.  An option is applied, or the user is told otherwise."""
 
 from collections.abc import Iterator, Mapping
-from pathlib import Path
 
 from poqi_common.words import HIDDEN, joined
 from poqi_ensembles.models.images.preparation import STEPS
@@ -12,7 +11,6 @@ from poqi_ensembles.models.names import (
     ModelForm,
     address_of,
     form_of,
-    weights_of,
     without_query,
 )
 from poqi_runner.errors import setting
@@ -104,26 +102,3 @@ def unused_prompts(models: Mapping[str, object], options: RunOptions) -> Iterato
         if text and all(name in address_of(chat).options for chat in chats):
             what = "prompt" if name == "prompt" else "system prompt"
             yield f"no model uses {setting(name)}; it is for chat models without their own {what}"
-
-
-def unprepared_checkpoints(
-    models: Mapping[str, object], options: RunOptions, paper_steps: str
-) -> Iterator[str]:
-    """Yield a warning if checkpoints get the paper's images, and the user has not said how."""
-    if options.prepare or not paper_steps:
-        return
-    names = [
-        name
-        for name, model in models.items()
-        if Path(weights_of(str(model))).is_file() and not address_of(str(model)).options
-    ]
-    if names:
-        yield f"{joined(names)} {advise_preparation(paper_steps)}"
-
-
-def advise_preparation(paper_steps: str) -> str:
-    """Return what a warning says after the names of networks that get unprepared images."""
-    return (
-        "may lose much accuracy without the preprocessing of the training; that of poqi paper "
-        f"outputs is --prepare {paper_steps}"
-    )

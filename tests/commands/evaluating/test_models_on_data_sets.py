@@ -186,13 +186,11 @@ def test_a_checkpoint_is_advised_the_preparation_of_paper_outputs(poqi):
     models = "--model a=nets:linear@net.pt --model b=nets:linear@net.pt?scale=255 --model nets:seer"
     command = f"evaluate --data-set svhn {models}"
     Path("built.py").write_text("import nets\nnet = nets.linear()")
-    warned = poqi(f"{command} --model c=built:net").err
-    advice = re.findall(r"warning: (.*) may lose much accuracy .* (--prepare .*)", warned)
-    assert [name for name, _ in advice] == ["a", "c"]
-    assert "choose with --prepare scale" not in warned
-    assert "may lose" not in poqi(f"{command} {advice[0][1]}").err
+    (advice,) = re.findall(r"paper outputs are (--prepare .*)", poqi(command, 2).err)
+    assert advice in poqi("evaluate --data-set svhn --model built:net", 2).err
+    poqi(f"{command} {advice}")
     images, normalisation = samples_of("svhn").images, data_set("svhn").normalisation
     with np.load("poqi-outputs/a.npz") as saved:
         wanted = infer(network, images, normalisation, torch.device("cpu"))
         np.testing.assert_allclose(saved["scores"], wanted, atol=1e-4)
-    assert "may lose" not in poqi(f"evaluate --inputs data/svhn_test.npz {models}").err
+    assert advice not in poqi(f"evaluate --inputs data/svhn_test.npz {models}", 2).err

@@ -397,7 +397,7 @@ def test_estimators_get_the_columns_of_a_table_as_they_were_fitted() -> None:
 
 
 @pytest.mark.slow  # Runs models.
-def test_a_server_is_asked_again_if_it_answers_otherwise() -> None:
+def test_a_server_that_fails_does_not_cost_its_saved_outputs() -> None:
     def output(*data: float) -> dict[str, object]:
         return {"name": "scores", "datatype": "FP32", "shape": [1, 2], "data": data}
 
@@ -406,13 +406,11 @@ def test_a_server_is_asked_again_if_it_answers_otherwise() -> None:
     with serving(about, output(0.9, 0.1)) as server:
         address = f"http://127.0.0.1:{server.server_port}/v2/models/known"
         file = poqi.ask([address], rows).files["known"]
-        written = file.stat().st_ino
-        assert poqi.ask([address], rows).files["known"].stat().st_ino == written
         server.outputs = (output(0.2, 0.8),)
         assert arrays_of(poqi.ask([address], rows))["scores"].argmax(axis=1).tolist() == [1] * 20
         server.refusal = "no memory"
-        with pytest.raises(ValueError, match="no memory; the same command continues"):
-            poqi.ask([address], rows)
+        with pytest.warns(UserWarning, match="no memory"):
+            assert poqi.ask([address], rows).unanswered == {"known": 20}
         with pytest.raises(ValueError, match="there is no such model"):
             poqi.ask([f"known={address}2"], rows)
     assert np.load(file)["scores"].argmax(axis=1).tolist() == [1] * 20

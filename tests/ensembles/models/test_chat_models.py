@@ -123,7 +123,8 @@ QUESTIONS = {
 def test_each_text_gets_a_class_or_none(api: Api) -> None:
     assert choose([*QUESTIONS], CLASSES, api.address, "m", seconds=60) == [*QUESTIONS.values()]
     assert api.asked.count("wait, positive") == 2
-    assert choose(["positive"], CLASSES, api.address, "thinker") == ["Positive"]
+    with pytest.warns(UserWarning, match="refuses the temperature"):
+        assert choose(["positive"], CLASSES, api.address, "thinker") == ["Positive"]
     with pytest.raises(LanguageModelError, match="refuses: 400 filtered"):
         choose(["filter", "filter"], CLASSES, api.address, "m")
 
@@ -154,7 +155,7 @@ def test_a_failure_inside_a_function_is_not_kept(api: Api) -> None:
         poqi.ask(["judge:judge"], ["positive", "costly negative"])
     api.has_credit = True
     asked = poqi.ask(["judge:judge"], ["positive", "costly negative"])
-    assert (asked.cached, asked.unanswered) == ({"judge": 1}, {"judge": 0})
+    assert (asked.cached, asked.unanswered) == ({"judge": 0}, {"judge": 0})
 
 
 @pytest.mark.slow  # Runs models.

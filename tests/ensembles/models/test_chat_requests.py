@@ -1,5 +1,6 @@
 """Chat requests are sent as slots become free, repeated after a failure, and stored at once."""
 
+import re
 import time
 from collections import Counter
 from pathlib import Path
@@ -134,3 +135,59 @@ def test_the_command_prints_the_system_prompt(capsys: pytest.CaptureFixture[str]
         assert main(["evaluate", *options, f"--model=chat:m@{api}"]) == 0
     assert "the system prompt for m:\n  Be brief.\n" in capsys.readouterr().err
     assert requests[0].body["messages"][0] == {"role": "system", "content": "Be brief."}
+
+
+REFUSALS = [
+    lambda asked: {"error": {"message": f"flagged: {asked.question}"}},
+    lambda asked: {"error": {"message": "flagged for the word 'temperature'"}},
+    lambda asked: {"error": {"message": "a temperature is private", "param": "messages"}},
+    lambda asked: {"detail": [{"msg": "too long", "input": asked.body}]},
+]
+
+
+@pytest.mark.slow  # Runs models.
+@pytest.mark.parametrize("place", [0, 2])
+@pytest.mark.parametrize("refusal", REFUSALS)
+def test_a_refused_input_costs_no_other_its_temperature(refusal, place: int) -> None:
+    def answer(asked: Asked) -> object:
+        if "temperature" in asked.question:
+            return 400, refusal(asked)
+        return reply(str(asked.body.get("temperature")))
+
+    texts = [*TEXTS[:place], "my temperature is high", *TEXTS[place:4]]
+    with chat_server(answer) as (api, _), pytest.warns(UserWarning, match="no answer for 1 of 5"):
+        assert sorted(answers(f"chat:m@{api}?parallel=1", texts)) == ["", *"0000"]
+
+
+@pytest.mark.slow  # Runs models.
+def test_another_refused_field_does_not_take_the_temperature_along() -> None:
+    def answer(asked: Asked) -> object:
+        if "tenant" in asked.body:
+            return 422, {"detail": [{"msg": "extra field", "input": asked.body}]}
+        return reply(str(asked.body.get("temperature")))
+
+    with chat_server(answer) as (api, _), pytest.warns(UserWarning, match="refuses 'tenant'"):
+        assert answers(f"chat:m@{api}?tenant=x", ["a", "b"]) == ["0", "0"]
+
+
+@pytest.mark.slow  # Runs models.
+@pytest.mark.parametrize("named", [{}, {"param": "temperature"}])
+def test_a_refused_temperature_is_told_also_from_the_cache(named: dict[str, str]) -> None:
+    refusal = 400, {"error": {"message": "'temperature' takes only its default", **named}}
+    with chat_server(lambda one: refusal if "temperature" in one.body else reply("y")) as (
+        api,
+        got,
+    ):
+        for _ in range(2):
+            with pytest.warns(UserWarning, match="refuses the temperature"):
+                assert answers(f"chat:m@{api}", ["the temperature rises", "b"]) == ["y", "y"]
+    assert len(got) == 3
+
+
+@pytest.mark.slow  # Runs models.
+@pytest.mark.parametrize("limit", ["max_tokens", "max_completion_tokens", "num_predict"])
+def test_a_cut_off_reply_names_the_limit_that_was_given(limit: str) -> None:
+    cut = {"choices": [{"finish_reason": "length", "message": {"content": ""}}]}
+    with chat_server(lambda _: cut) as (api, _), pytest.warns(UserWarning, match="cut off") as said:
+        answers(f"chat:m@{api}?{limit}=5", ["a"])
+    assert re.findall(r"(\w+)=N", str(said[0].message)) == [limit]

@@ -1,4 +1,4 @@
-"""A network whose images PoQI enlarges on a guess gets a warning, and the same images."""
+"""A network of timm whose steps enlarge its images gets a warning, and the same images."""
 
 import re
 import warnings
@@ -23,15 +23,13 @@ def ask(model: object, shape: tuple[int, int], **options: object) -> tuple[np.nd
     return scores, [str(one.message) for one in caught]
 
 
-def build(library: str):
-    if library == "torchvision":
-        return torchvision.models.squeezenet1_1(num_classes=3)
-    return timm.create_model("test_resnet", pretrained_cfg_overlay={"crop_mode": library})
+def build(mode: str):
+    return timm.create_model("test_resnet", pretrained_cfg_overlay={"crop_mode": mode})
 
 
-@pytest.mark.parametrize("library", ["torchvision", "center", "squash"])
-def test_the_warning_names_the_steps_that_keep_the_images(library: str) -> None:
-    network = build(library)
+@pytest.mark.parametrize("mode", ["center", "squash"])
+def test_the_warning_names_the_steps_that_keep_the_images(mode: str) -> None:
+    network = build(mode)
     scores, (warning,) = ask(network, (32, 48))
     assert "if you trained at the images' own size, give resize=none crop=none" in warning
     resize, crop = re.search(r"to confirm .* resize=(\S+) crop=(\S+)$", warning).groups()
@@ -43,8 +41,8 @@ def test_the_warning_names_the_steps_that_keep_the_images(library: str) -> None:
 @pytest.mark.parametrize(
     ("shape", "prepare", "warns"),
     [
-        ((128, 300), None, True),
-        ((129, 129), None, False),
+        ((84, 300), None, True),
+        ((85, 85), None, False),
         ((32, 32), {"mean": 0.5}, True),
         ((32, 32), {"crop": None}, True),
         ((32, 32), {"resize": None, "crop": None}, False),
@@ -53,18 +51,12 @@ def test_the_warning_names_the_steps_that_keep_the_images(library: str) -> None:
     ],
 )
 def test_it_needs_twice_the_size_and_no_resize(shape, prepare, warns: bool) -> None:
-    _, said = ask(build("torchvision"), shape, prepare=prepare)
+    _, said = ask(build("center"), shape, prepare=prepare)
     assert ["enlarged" in warning for warning in said] == [True] * warns
 
 
-def test_own_weights_get_it_also_from_the_cache_and_published_ones_do_not(monkeypatch) -> None:
+def test_published_weights_do_not_get_it(monkeypatch) -> None:
     state = torchvision.models.squeezenet1_1().state_dict()
-    torch.save(state, "own.pt")
-    _, (warning,) = ask("torchvision:squeezenet1_1@own.pt", (32, 32), cache="cache")
-    assert "enlarged" in warning
-    with monkeypatch.context() as patch:
-        patch.setattr(torchvision.models, "get_model", None)
-        assert ask("torchvision:squeezenet1_1@own.pt", (32, 32), cache="cache")[1] == [warning]
     published = torchvision.models.SqueezeNet1_1_Weights
     monkeypatch.setattr(published, "get_state_dict", lambda *_, **__: state)
     assert not ask("torchvision:squeezenet1_1", (32, 32), cache="cache")[1]

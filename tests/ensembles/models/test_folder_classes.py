@@ -1,5 +1,6 @@
 """If the inputs lie in a folder for each class, the report has the names of these folders."""
 
+import json
 from pathlib import Path
 
 import numpy as np
@@ -76,3 +77,35 @@ def test_folders_that_do_not_fit_the_answers_name_nothing(function: str) -> None
     write(NAMES)
     with pytest.raises(ValueError, match="name them in the order of the outputs"):
         poqi.agree(poqi.ask([f"zoo:{function}"], "photos"))
+
+
+SORTED_AS_TEXTS = [sorted(map(str, numbers)) for numbers in (range(12), range(1, 13), (2, 5, 10))]
+
+NUMBERED = """
+def twelve(images): return np.eye(12)[number(images)] * 5 - 1
+def named(images): return [NAMES[one] for one in number(images)]
+"""
+
+
+@pytest.mark.slow  # Runs models.
+@pytest.mark.parametrize("function", ["twelve", "number"])
+@pytest.mark.parametrize("names", SORTED_AS_TEXTS)
+def test_the_order_of_image_folder_is_named_where_it_fits_better(function, names, capsys) -> None:
+    write(names, 5)
+    Path("zoo.py").write_text(f"NAMES = {names}{MODELS}{NUMBERED}".replace("(12)", "(len(NAMES))"))
+    models = [f"--model={name}=zoo:{function}" for name in "ab"]
+    for source in ["--inputs=photos", *models], ["--outputs=poqi-outputs"]:
+        assert main(["evaluate", *source]) == 2
+        assert f"--classes {','.join(names)}" in " ".join(capsys.readouterr().err.split())
+    advised = ["--model=a=zoo:twelve", "--model=b=zoo:named", f"--classes={','.join(names)}"]
+    assert main(["evaluate", "--inputs=photos", *advised, "--json"]) == 0
+    assert json.loads(capsys.readouterr().out)["accuracy"]["nodes"] == [1, 1]
+
+
+@pytest.mark.slow  # Runs models.
+@pytest.mark.parametrize("first", [0, 1])
+def test_numbered_subfolders_remain_class_numbers(first: int, capsys) -> None:
+    write([*map(str, range(first, first + 12))], 5)
+    Path("zoo.py").write_text(MODELS + NUMBERED)
+    assert main(["evaluate", "--inputs=photos", "--model=zoo:twelve", "--json"]) == 0
+    assert json.loads(capsys.readouterr().out)["accuracy"]["nodes"] == [1]

@@ -198,7 +198,6 @@ def test_labels_keep_their_type_in_files_and_old_files_get_it() -> None:
     np.savez("poqi-outputs/m.npz", **{**asked.arrays["m"], "note": json.dumps(note)})
     assert poqi.agree("poqi-outputs").answers.tolist() == [*map(str, model.predict(rows))]
     again = poqi.ask({"m": "m.joblib"}, rows)
-    assert again.cached == {"m": 6}
     assert_same(poqi.agree(again).answers, model.predict(rows))
 
 

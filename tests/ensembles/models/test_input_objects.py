@@ -87,10 +87,10 @@ def test_a_table_becomes_a_frame_only_for_an_estimator(given):
     assert read(given).frame is None
 
 
-def test_only_pillow_images_are_not_taken_for_bytes_that_the_user_has_prepared():
+def test_pillow_images_are_told_from_bare_pixels():
     image = Image.new("RGB", (8, 8))
-    assert not read([image]).has_byte_images
-    assert read([np.asarray(image)]).has_byte_images
+    assert read([image]).has_pictures
+    assert not read([np.asarray(image)]).has_pictures
 
 
 @pytest.mark.parametrize(

@@ -535,7 +535,7 @@ any_type, of_floats = Brightness(), OfFloats()
 
 @pytest.mark.torch
 @pytest.mark.filterwarnings("ignore:model gets images of uint8")
-def test_pixels_are_prepared_only_where_the_users_loop_fails(tmp_path, own_folder):
+def test_pixels_need_steps_where_the_users_loop_fails(tmp_path, own_folder):
     import torch
     from torch.utils.data import DataLoader
 
@@ -559,8 +559,12 @@ def test_pixels_are_prepared_only_where_the_users_loop_fails(tmp_path, own_folde
         (DataLoader([{"image": picture, "label": 0}]), scaled),
         ([{"image": tensor, "label": 0}], raw),
     ):
-        assert answer("any_type", inputs) == expected, inputs
-        assert answer("of_floats", inputs, cache="floats") == scaled, inputs
+        if expected == raw:
+            assert answer("any_type", inputs) == raw, inputs
+        for name in ("of_floats", "any_type")[: 1 + (expected == scaled)]:
+            with pytest.raises(ValueError, match="prepare="):
+                answer(name, inputs)
+        assert answer("of_floats", inputs, prepare={"scale": 255}) == scaled, inputs
     assert answer("any_type", [(tensor, 0)], prepare={"scale": 255}) == scaled
 
 

@@ -122,7 +122,7 @@ def test_onnx_prepares_pictures_only_by_a_configuration() -> None:
         "{ logits = ReduceMean <axes = [2, 3], keepdims = 0> (pixel_values) }",
     )
     pictures = [Image.new("RGB", (9, 7), "blue"), Image.new("L", (5, 5), 0)]
-    with pytest.warns(UserWarning, match=r"takes the shape \(3, 4, 4\), and the image has"):
+    with pytest.raises(ValueError, match="prepare="):
         poqi.ask(["net.onnx"], pictures)
     processor = {"image_processor_type": "ViTImageProcessor", "size": {"height": 4, "width": 4}}
     Path("preprocessor_config.json").write_text(json.dumps(processor))
@@ -131,6 +131,17 @@ def test_onnx_prepares_pictures_only_by_a_configuration() -> None:
     classes, scores = scores_of("net.onnx", pictures)
     assert classes == ["red", "red (1)", "blue"]
     np.testing.assert_allclose(scores, [[-1, -1, 1], [-1, -1, -1]], atol=1e-5)
+
+
+def test_onnx_gets_each_text_without_padding() -> None:
+    save_bert(".", "POSITIVE", "NEGATIVE")
+    save_onnx(
+        "net.onnx",
+        "net (int64[N, L] input_ids) => (float[N, 2] logits) { x = Cast <to = 1> (input_ids) "
+        "a = ReduceMean <axes = [1]> (x) b = Neg(a) logits = Concat <axis = 1> (a, b) }",
+    )
+    means = [np.mean([2, *tokens, 3]) for tokens in ([5], [6, 6], [5] * 30)]
+    np.testing.assert_allclose(scores_of("net.onnx", TEXTS)[1][:, 0], means, atol=1e-5)
 
 
 def test_a_node_matches_the_classes_of_its_model_by_name() -> None:

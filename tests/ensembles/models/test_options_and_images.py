@@ -118,10 +118,8 @@ def test_each_option_has_an_effect_on_each_kind_of_model_or_a_message(
 ) -> None:
     def received(model: str, inputs: object, **options: object) -> bytes | None:
         """Return the answers; None if there is a message."""
-        options = {"prompt": "{a} {b}"} | options if model.startswith("chat:") else options
+        options = {"prompt": "{a} {b}"} | options if model.startswith("chat:") else steps | options
         with warnings.catch_warnings(record=True, action="always") as said:
-            warnings.filterwarnings("ignore", "m gets images of uint8")  # It is about no option.
-            warnings.filterwarnings("ignore", "m: it gets images enlarged")
             try:
                 arrays = poqi.ask({"m": model}, inputs, **options).arrays["m"]
             except ValueError:
@@ -133,6 +131,7 @@ def test_each_option_has_an_effect_on_each_kind_of_model_or_a_message(
     save_models(kind)
     monkeypatch.setenv("CHAT_KEY", "secret")
     model, inputs = KINDS[kind]
+    steps = {"prepare": {"mean": 0}} if kind in ("network", "torchvision", "onnx") else {}
     with chat_server(echo) as (api, _):
         model = model.replace("HOST", api.removesuffix("/v1"))
         usual = received(model, inputs)
@@ -175,12 +174,12 @@ def test_torch_and_onnx_get_the_same_numbers_at_full_depth(kind: type) -> None:
     np.testing.assert_array_equal(scores_of("first.onnx", images, prepare=steps), of_torch)
     grey = images[..., 0]
     Image.fromarray(grey[0]).save("grey.png")
-    found = scores_of(torch.nn.Flatten(), "grey.png") * np.iinfo(kind).max
+    found = scores_of(torch.nn.Flatten(), grey, prepare={"mean": 0}) * np.iinfo(kind).max
     np.testing.assert_allclose(found[0], grey[0].ravel(), atol=1e-2)
     save_echo("grey.onnx", "1, 6, 9")
     np.testing.assert_array_equal(scores_of("grey.onnx?scale=1", "grey.png")[0], grey[0].ravel())
     with pytest.warns(UserWarning, match="gets pixels unscaled"):
-        poqi.ask(["grey.onnx"], "grey.png")
+        poqi.ask(["grey.onnx"], torch.tensor(grey[:, None]))
 
 
 def test_a_file_keeps_its_16_bit_colours() -> None:
@@ -195,7 +194,7 @@ def test_a_file_keeps_its_16_bit_colours() -> None:
 def test_the_advice_for_an_onnx_model_of_other_images_works() -> None:
     save_echo("net.onnx", "3, 8, 6")
     with pytest.warns(UserWarning, match="such as 0:") as said:
-        poqi.ask(["net.onnx"], IMAGES)
+        poqi.ask(["net.onnx?scale=255"], IMAGES)
     advice = str(said[0].message).partition("such as ?")[2].partition(", ")[0]
     assert scores_of(f"net.onnx?{advice}", [IMAGES[0], IMAGES[1, 5:]]).shape == (2, 144)
 
@@ -214,9 +213,9 @@ def test_a_model_of_timm_gets_timm_s_own_transform(mode: str) -> None:
         np.testing.assert_allclose(scores_of(network, IMAGES * np.uint16(257)), wanted, atol=1e-2)
 
 
-@pytest.mark.filterwarnings("ignore:.*torch.jit", "ignore:m gets images of uint8")
-def test_a_wrapper_changes_nothing_or_is_warned_of() -> None:
-    network = torchvision.models.squeezenet1_1(num_classes=4).eval()
+@pytest.mark.filterwarnings("ignore:.*torch.jit")
+def test_a_wrapper_changes_nothing_or_hides_the_steps() -> None:
+    network = timm.create_model("test_resnet").eval()
     wanted = scores_of(network)
     for wrapped in (
         torch.compile(torch.nn.DataParallel(network), backend="eager"),
@@ -230,8 +229,9 @@ def test_a_wrapper_changes_nothing_or_is_warned_of() -> None:
         torch.jit.trace(network, example),
         torch.export.export(deepcopy(network), (example,)).module(),
     ):
-        with pytest.warns(UserWarning, match="contains a model of torchvision"):
-            assert poqi.ask({"m": hidden}, IMAGES).unanswered == {"m": 0}
+        with pytest.raises(ValueError, match="prepare="):
+            scores_of(hidden)
+        assert scores_of(hidden, prepare={"scale": 255}).shape == wanted.shape
 
 
 def test_the_advice_for_an_exported_program_works() -> None:

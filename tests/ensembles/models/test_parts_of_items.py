@@ -12,7 +12,6 @@ import runpy
 import sys
 import warnings
 from collections import namedtuple
-from dataclasses import replace
 from itertools import permutations
 from pathlib import Path
 from types import SimpleNamespace
@@ -27,7 +26,6 @@ from poqi_ensembles.models import functions
 from poqi_ensembles.models.asking.input_warnings import warn_of_byte_images
 from poqi_ensembles.models.data_sets.collation import mapped
 from poqi_ensembles.models.data_sets.parts import ItemParts
-from poqi_ensembles.models.images.preparation import ImagePreparer, UsualSteps
 from poqi_ensembles.models.inputs.sources import read_input_set
 from poqi_ensembles.models.model import Features, LoadedModel
 from poqi_ensembles.models.networks.forward import ForwardSignature
@@ -93,9 +91,7 @@ def load_stand_in(network, address, options, usual=None):
     """Load a network as far as that needs no torch."""
 
     def prepare(image):
-        return (
-            image / (options.prepare or {}).get("scale", 255) if image.dtype == np.uint8 else image
-        )
+        return image / options.prepare["scale"] if image.dtype == np.uint8 else image
 
     return LoadedModel(
         lambda images: network.forward(np.stack(list(map(prepare, images)))),
@@ -105,6 +101,7 @@ def load_stand_in(network, address, options, usual=None):
         forward=network.forward,
         prepare_image=prepare,
         has_own_steps=bool(options.prepare),
+        lacks_steps=not options.prepare,
     )
 
 
@@ -504,10 +501,11 @@ def test_keys_settle_an_item_wherever_their_dict_stands(is_first, arrival, libra
 
 def test_a_pillow_image_is_prepared_in_any_place(library):
     pictures = [Image.fromarray(pixels.transpose(1, 2, 0)) for pixels in PIXELS]
-    expected = ask(library.plain, Items(zip(pictures, TRUTH, strict=True))).scores
+    steps = {"scale": 255}
+    expected = ask(library.plain, Items(zip(pictures, TRUTH, strict=True)), prepare=steps).scores
     for later, name in (pictures, 2), ([{"photo": picture} for picture in pictures], "photo"):
         items = Items(zip(range(COUNT), TRUTH, later, strict=True))
-        result = ask(library.plain, items, usecols=name, label_col=1)
+        result = ask(library.plain, items, usecols=name, label_col=1, prepare=steps)
         assert (are_close(result.scores, expected), result.truth, result.said) == (True, TRUTH, "")
 
 
@@ -612,7 +610,7 @@ def forget_in_note():
 
 @pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("model", ["plain", "optional"])
-def test_stored_answers_count_unless_they_lacked_a_key(model, library, monkeypatch):
+def test_stored_answers_do_not_count_if_they_may_have_lacked_a_key(model, library, monkeypatch):
     inputs = Items(make_dicts(library, image=IMAGE, meta=META, label=LABEL))
     with monkeypatch.context() as release_0_11:
         release_0_11.setattr(ItemParts, "select_keyed", lambda *_: [])
@@ -621,7 +619,7 @@ def test_stored_answers_count_unless_they_lacked_a_key(model, library, monkeypat
     result = ask(f"networks:{model}", inputs)
     is_plain = model == "plain"
     assert are_close(result.scores, library.scores(IMAGE, None if is_plain else META))
-    assert (result.cached, "item['meta']" in result.said) == (COUNT * is_plain, is_plain)
+    assert (result.cached, "item['meta']" in result.said) == (0, is_plain)
 
 
 def test_a_second_call_warns_without_loading_the_model(library, monkeypatch):
@@ -647,7 +645,6 @@ def test_a_model_that_fails_is_told_what_it_has_not_got(library):
 PIXELS = NUMBERS.integers(255, size=(COUNT, 3, 5, 5), dtype=np.uint8)
 CHOICE = "choose with prepare={'scale': 255} for 0 to 1, or prepare={'scale': 1} for 0 to 255"
 RAW = f"model gets images of uint8 as they are, from 0 to 255; {CHOICE}"
-SCALED = f"model gets images of uint8 scaled, from 0 to 1; {CHOICE}"
 
 
 @pytest.mark.slow  # Runs models.
@@ -659,49 +656,45 @@ def test_a_warning_says_in_which_form_a_network_got_its_bytes(meta, arrival, lib
     for model, options, scale, said in (
         ("optional", {}, 1, RAW),
         ("optional", {}, 1, RAW),  # From the cache
-        ("of_floats", {}, 255, SCALED),
         ("optional", {"prepare": {"scale": 255}}, 255, ""),
         ("of_floats", {"prepare": {"scale": 1}}, 1, ""),
     ):
         result = ask(f"networks:{model}", inputs, **options)
         assert result.said == said
         assert are_close(result.scores, library.scores(PIXELS / scale, meta))
+    with pytest.raises(ValueError, match=r"AssertionError.*prepare="):
+        ask("networks:of_floats", inputs)
 
 
-def test_only_arrays_of_bytes_for_a_network_get_that_warning(library):
-    pictures = [Image.fromarray(pixels.transpose(1, 2, 0)) for pixels in PIXELS]
-    for inputs in PIXELS, list(PIXELS):
-        assert ask(library.plain, inputs).said == SCALED
+def test_only_tensors_of_bytes_for_a_network_get_that_warning(library):
     for model, inputs in (
         (library.function, PIXELS),
-        (library.plain, PIXELS.astype(np.uint16)),
         (library.plain, Items(make_tuples(library, PIXELS.astype(np.float32), LABEL))),
         (library.plain, Items(make_tuples(library, PIXELS[:, 0, 0], LABEL))),
-        (library.plain, pictures),
-        (library.plain, Items(zip(pictures, TRUTH, strict=True))),
-        (library.plain, Records({"image": picture, "label": 0} for picture in pictures)),
-        ("networks:plain?scale=255", PIXELS),
     ):
         assert ask(model, inputs).said == ""
 
 
-@pytest.mark.parametrize(("transform", "said"), [(None, SCALED), (np.asarray, "")])
-def test_the_transform_of_a_library_needs_no_warning(transform, said, stand_in, monkeypatch):
-    images = ImagePreparer(UsualSteps(transform=transform, library="timm"), None, {})
-    images(PIXELS[0].transpose(1, 2, 0), is_grey=False)
-    monkeypatch.setattr(
-        functions,
-        "model_of_network",
-        lambda *given: replace(load_stand_in(*given), preparation=images.description),
-    )
-    assert ask(stand_in.plain, PIXELS).said == said
+def test_images_that_are_no_tensors_need_steps(library):
+    pictures = [Image.fromarray(pixels.transpose(1, 2, 0)) for pixels in PIXELS]
+    for inputs in (
+        PIXELS,
+        list(PIXELS),
+        PIXELS.astype(np.uint16),
+        pictures,
+        Items(zip(pictures, TRUTH, strict=True)),
+        Records({"image": picture, "label": 0} for picture in pictures),
+    ):
+        with pytest.raises(ValueError, match="prepare="):
+            ask(library.plain, inputs)
+        assert ask(library.plain, inputs, prepare={"scale": 255}).said == ""
 
 
 def test_several_images_of_bytes_and_a_command_get_their_own_advice():
     pairs = read_input_set(Items([{"left": PIXELS[0], "right": PIXELS[1]}]))
-    assert "255; to choose their range, convert" in next(warn_of_byte_images(pairs, is_raw=True))
+    assert "255; to choose their range, convert" in next(warn_of_byte_images(pairs))
     token = IN_COMMAND.set(True)
-    said = next(warn_of_byte_images(read_input_set(PIXELS), is_raw=False))
+    said = next(warn_of_byte_images(read_input_set(Items(PIXELS))))
     IN_COMMAND.reset(token)
     assert "with --prepare scale=255 for 0 to 1, or --prepare scale=1 for" in said
 
@@ -712,7 +705,7 @@ def test_a_pillow_image_is_prepared_beside_the_other_keys(container, library):
         {"image": Image.fromarray(pixels.transpose(1, 2, 0)), "meta": meta.tolist(), "label": label}
         for pixels, meta, label in zip(PIXELS, META, TRUTH, strict=True)
     ]
-    result = ask(library.optional, container(items))
+    result = ask(library.optional, container(items), prepare={"scale": 255})
     assert are_close(result.scores, library.scores(PIXELS / 255, META))
     assert (result.truth, result.said) == (TRUTH, "")
     assert "does not get item['meta']" in ask(library.function, container(items)).said

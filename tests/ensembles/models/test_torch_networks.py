@@ -73,7 +73,9 @@ def test_published_weights_come_with_their_transforms_and_classes() -> None:
     assert arrays["classes"].tolist() == weights.meta["categories"]
     assert "resize=256 interpolation=bilinear crop=224 scale=255 mean=0.485," in repr(asked)
     np.testing.assert_allclose(
-        scores_of(network), logits_by(network, weights.transforms()), atol=1e-3
+        scores_of(network, prepare=weights.transforms()),
+        logits_by(network, weights.transforms()),
+        atol=1e-3,
     )
 
 
@@ -90,18 +92,18 @@ def test_an_architecture_takes_the_weights_and_the_preparation_of_the_user(file:
         [steps.Resize(32), steps.CenterCrop(32), steps.ToTensor(), steps.Normalize(0.5, 0.1)]
     )
     wanted, name = logits_by(network, transform).softmax(1), f"torchvision:squeezenet1_1@{file}"
-    with pytest.warns(UserWarning, match="give resize=none crop=none"):
-        assert not np.allclose(scores_of(name), wanted, atol=1e-5)
-    given = {"resize": 32, "mean": 0.5, "std": [0.1] * 3}
+    given = {"resize": 32, "crop": 32, "mean": 0.5, "std": [0.1] * 3}
     np.testing.assert_allclose(scores_of(name, prepare=given), wanted, atol=1e-5)
-    np.testing.assert_allclose(scores_of(f"{name}?resize=32&mean=.5&std=.1"), wanted, atol=1e-5)
+    np.testing.assert_allclose(
+        scores_of(f"{name}?resize=32&crop=32&mean=.5&std=.1"), wanted, atol=1e-5
+    )
 
 
 def test_a_module_runs_in_evaluation_mode_and_stays_as_it_is() -> None:
     network, steps = own_network(), torchvision.transforms
-    scores = scores_of(network, device="cpu")
+    scores = scores_of(network, device="cpu", prepare={"scale": 255})
     assert network.training
-    assert [*poqi.ask(network, PICTURES).files] == ["Net"]
+    assert [*poqi.ask(network, PICTURES, prepare={"scale": 255}).files] == ["Net"]
     np.testing.assert_allclose(scores, logits_by(network, steps.ToTensor()), atol=1e-5)
     flipped = steps.Compose([steps.RandomHorizontalFlip(1), steps.ToTensor()])
     np.testing.assert_allclose(
@@ -174,7 +176,7 @@ def test_what_cannot_be_loaded_safely_and_wholly_is_refused(model: str, reason: 
     torch.save(own_network().state_dict(), "own.pt")
     torch.jit.trace(torch.nn.Linear(1, 1), torch.zeros(1)).save("script.pt")
     with pytest.raises(ValueError, match=reason):
-        poqi.ask([model], PICTURES)
+        poqi.ask([model], PICTURES, prepare={"scale": 255})
     assert not Path("sprung").exists()
 
 

@@ -6,7 +6,9 @@ from pathlib import Path
 
 import pytest
 
+import poqi
 from poqi.main import main
+from tests.ensembles.helpers.chat_servers import chat_server, reply
 from tests.soaking import scaled
 
 pytestmark = pytest.mark.slow  # Runs models.
@@ -102,3 +104,45 @@ def test_a_trial_may_be_larger_than_the_inputs(capsys: pytest.CaptureFixture[str
     command = command_for("name name name name", LABELS["words"], "column")
     assert main([*command, "--samples=100", "--json"]) == 0
     assert json.loads(capsys.readouterr().out)["samples"] == 36
+
+
+def saved_samples(capsys: pytest.CaptureFixture[str]) -> int:
+    capsys.readouterr()
+    assert main(["evaluate", "--outputs=poqi-outputs", "--json"]) == 0
+    return json.loads(capsys.readouterr().out)["samples"]
+
+
+@pytest.mark.parametrize("functions", ["score score", "name named", "chat"])
+def test_a_trial_keeps_the_saved_outputs_of_the_other_samples(functions: str, capsys) -> None:
+    with chat_server(lambda asked: reply(LABELS["words"][int(asked.question[0])])) as (api, got):
+        command = command_for(functions, LABELS["words"], "column")
+        if functions == "chat":
+            command[-1:] = [f"--model=chat:m@{api}", "--prompt={input}", "--classes=ant,bee,cow"]
+        most = 0
+        for samples in 26, 30, 13, 36, 20, 1:
+            assert main([*command, f"--samples={samples}", "--json"]) == 0
+            assert json.loads(capsys.readouterr().out)["samples"] == samples
+            assert saved_samples(capsys) == (most := max(most, samples))
+        assert len(got) <= 36
+        assert main([*command, "--samples=26", "--fresh"]) == 0
+        assert saved_samples(capsys) == 26
+
+
+def test_a_trial_of_a_changed_model_keeps_none_of_its_old_outputs(capsys) -> None:
+    command = command_for("name", LABELS["words"], "column")
+    assert main(command) == 0
+    Path("zoo.py").write_text(f"{MODELS}\nname = shifted")
+    assert main([*command, "--samples=26"]) == 0
+    assert saved_samples(capsys) == 26
+
+
+@pytest.mark.filterwarnings("ignore:m has no answer")
+def test_fewer_samples_add_their_answers_to_those_of_the_others() -> None:
+    Path("moody.py").write_text(
+        "import os\ndef echo(texts):\n"
+        "    assert 'b' not in texts or os.path.exists('ca' + 'lm')\n    return texts"
+    )
+    poqi.ask({"m": "moody:echo"}, [*"abcd"])
+    Path("calm").touch()
+    assert poqi.ask({"m": "moody:echo"}, [*"ab"]).arrays["m"]["answers"].tolist() == [*"ab"]
+    assert poqi.agree("poqi-outputs").answers.tolist() == [*"abcd"]

@@ -1,6 +1,5 @@
-"""Where the cache cannot see what a function has loaded, the function answers some inputs again."""
+"""Where the cache cannot see what a function has loaded, the function runs again."""
 
-import json
 import sys
 from pathlib import Path
 
@@ -32,7 +31,7 @@ def ask(texts: list[str] = TEXTS) -> tuple[object, int]:
 @pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("imports", ["import os, xgboost", "import os, brings_loader"])
 @pytest.mark.parametrize("answer", ["SIZE", "str(SIZE)", "[SIZE == n for n in (0.0, 1.0, 2.0)]"])
-def test_a_module_with_a_compiled_loader_is_checked(
+def test_a_module_with_a_compiled_loader_and_no_weights_in_sight_always_runs(
     imports: str,
     answer: str,
     tmp_path_factory: pytest.TempPathFactory,
@@ -48,13 +47,21 @@ def test_a_module_with_a_compiled_loader_is_checked(
     answer = answer.replace("SIZE == n", "0.1 + 0.7 * (SIZE == n)")
     Path("mine.py").write_text(source + MODEL.format(answer=answer))
     try:
-        for size, calls in (1, 30), (1, 8), (2, 38), (2, 8):
+        for size, calls in (1, 30), (1, 30), (2, 30):
             (far / "weights").write_bytes(bytes(size))
             said, asked = ask()
             assert (int(said), asked) == (size, calls)
     finally:
         for name in ("xgboost", "brings_loader"):
             sys.modules.pop(name, None)
+
+
+@pytest.mark.slow  # Runs models.
+def test_a_file_of_weights_vouches_for_a_compiled_loader() -> None:
+    Path("mine.py").write_text("import lightgbm\nFILE = 'net.model'" + MODEL.format(answer="text"))
+    for weights, calls in ("1", 30), ("1", 0), ("2", 30):
+        Path("net.model").write_text(weights)
+        assert ask()[1] == calls
 
 
 @pytest.mark.slow  # Runs models.
@@ -67,22 +74,16 @@ def test_a_checkpoint_that_appears_is_noticed(
     source = f"import os\nHAS = os.path.exists(os.path.join(*{file.split('/')}))\n"
     Path("mine.py").write_text(source + MODEL.format(answer="'new' if HAS else 'old'"))
     assert (ask(), ask()) == (("old", 30), ("old", 0))
-    Path("unrelated.ckpt").touch()
-    assert (ask(), ask()) == (("old", 8), ("old", 0))
     Path(file).touch()
-    assert (ask(), ask()) == (("new", 38), ("new", 0))
+    assert (ask(), ask()) == (("new", 30), ("new", 0))
 
 
 @pytest.mark.slow  # Runs models.
-@pytest.mark.parametrize(("release", "checked"), [("0.5.1", 8), ("0.6.0", 0), ("0.10.0", 0)])
-def test_inputs_that_release_0_5_has_prepared_are_checked_once(release: str, checked: int) -> None:
+def test_other_weights_do_not_concern_a_function_that_only_opens_files() -> None:
     Path("mine.py").write_text(MODEL.format(answer="text"))
     ask()
-    arrays = {**np.load(file := "poqi-outputs/mine.answer.npz")}
-    note = json.loads(str(arrays["note"])) | {"poqi": release}
-    note["about"]["preparation"] = "in any words"
-    np.savez(file, **arrays | {"note": np.array(json.dumps(note))})
-    assert [ask()[1], ask()[1]] == [checked, 0]
+    Path("unrelated.ckpt").touch()
+    assert ask()[1] == 0
 
 
 @pytest.mark.slow  # Runs models.
@@ -100,13 +101,22 @@ def test_a_model_that_changes_only_some_answers_is_run_again(changed: int) -> No
 
 @pytest.mark.slow  # Runs models.
 def test_the_files_of_a_run_are_not_weights() -> None:
-    Path("mine.py").write_text("import numpy\n" + MODEL.format(answer="int(text.sum())"))
+    Path("mine.py").write_text("import os\nos.stat('.')\n" + MODEL.format(answer="int(text.sum())"))
     command = ["evaluate", "--inputs=rows.npy", "--model=mine:answer", "--save-labels=agreed.npz"]
     for rows in (20, 20, 21):
         np.save("rows.npy", np.arange(rows)[:, None])
         assert main(command) == 0
         poqi.ask([list], ["other"], cache=f"other{rows}")
     assert Path("calls.log").stat().st_size == 21
+
+
+@pytest.mark.slow  # Runs models.
+def test_another_file_of_inputs_is_no_change_of_weights() -> None:
+    Path("mine.py").write_text("import os\nos.stat('.')\n" + MODEL.format(answer="int(text[0])"))
+    for name, rows, cached in ("a.npy", 5, 0), ("b.npy", 7, 5), ("a.npy", 0, 5):
+        if rows:
+            np.save(name, np.arange(rows)[:, None])
+        assert poqi.ask({"m": "mine:answer"}, name).cached == {"m": cached}
 
 
 @pytest.mark.slow  # Runs models.

@@ -383,14 +383,10 @@ def _version_of(saved: _Saved) -> str:
         part if isinstance(part := saved.note.get(key), dict) else {}
         for key in ("model", "about", "files")
     )
-    parts, digest = (
-        [
-            # A stored note can have a key in its name.
-            without_passwords(str(model.get("name") or about.get("name") or "")),
-            about.get("served_as") or ", ".join(authors_in(about)),
-        ],
-        str(model.get("digest", "")),
-    )
+    # A stored note can have a key in its name.
+    name = without_passwords(str(model.get("name") or about.get("name") or ""))
+    parts: list[object] = [name, about.get("served_as") or ", ".join(authors_in(about))]
+    digest = str(model.get("digest", ""))
     if digest:
         what = "prompt" if about.get("kind") == "texts" else kind_of_digest(digest)
         parts.append(f"{what} {digest[:_DIGITS]}")

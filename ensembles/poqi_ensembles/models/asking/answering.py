@@ -15,8 +15,8 @@ from typing import NamedTuple, cast
 from poqi_common.words import counted
 from poqi_ensembles.models.asking.checks import Outlook, outlook_of
 from poqi_ensembles.models.asking.input_warnings import list_usual_parts, warn_of_left_out
-from poqi_ensembles.models.asking.pending import CHECKED, PendingInputs
-from poqi_ensembles.models.cache.authors import AuthorCount
+from poqi_ensembles.models.asking.pending import PendingInputs
+from poqi_ensembles.models.cache.authors import TAKEOVER, AuthorCount
 from poqi_ensembles.models.cache.outputs import CachedAnswers, ScoreRow
 from poqi_ensembles.models.functions import FreshImport
 from poqi_ensembles.models.inputs.input_set import InputSet
@@ -73,8 +73,11 @@ class AnsweringModel(ABC):
 
     def __init__(self, name: str, given: object, job: Job, file: CachedAnswers) -> None:
         self._name, self._given, self._job, self._file = name, given, job, file
+        self._why_again = ""
+        """Why the saved answers are not used, although the model may be the same."""
         if job.fresh:
             file.forget()
+            file.dependencies.clear()
         self._pending = PendingInputs(InputSet([], []), (), file.answers)
         self._authors = AuthorCount(file)
         self._save_due = 0.0
@@ -90,11 +93,10 @@ class AnsweringModel(ABC):
     def outlook(self) -> Outlook:
         """Check the model if it must be asked, and say what it will answer."""
         if self._must_be_asked():
-            known = outlook_of(self._name, self._given, self._pending.inputs, self._job.options)
+            inputs, job = self._pending.inputs, self._job
+            known = outlook_of(self._name, self._given, inputs, job.options, job.paper_steps)
             if known.kind:
                 return known
-        if not self._is_cache_trusted():
-            return Outlook()
         named = (said.classes for said in self._file.answers.values() if isinstance(said, ScoreRow))
         kind = str(self._file.about.get("kind", ""))
         return Outlook(kind, next(named, ()) if kind else ())
@@ -110,7 +112,7 @@ class AnsweringModel(ABC):
             with redirect_stdout(sys.stderr):
                 self._bring_up_to_date(imported)
         except BaseException as error:
-            if file.answers and self._is_cache_trusted():
+            if file.answers:
                 self._save()
             if isinstance(error, UnansweredError):
                 message = f"{error}; the same command continues where it stopped"
@@ -125,7 +127,7 @@ class AnsweringModel(ABC):
             arrays,
             self._pending.cached,
             len(missing),
-            file.change,
+            file.change or self._why_again,
             preparation,
             warnings,
             self._was_loaded(),
@@ -140,18 +142,14 @@ class AnsweringModel(ABC):
         """Ask about the inputs that lack an answer; return False as soon as it is replaced."""
 
     @abstractmethod
-    def _ask_again(self, positions: Sequence[int]) -> object:
-        """Ask about inputs that have an answer, and leave the cache as it is."""
-
-    @abstractmethod
     def _was_loaded(self) -> bool:
         """Return whether the model has taken memory that should be freed."""
 
     def _must_be_asked(self) -> bool:
         return self._pending.cached < len(self._pending.inputs)
 
-    def _is_cache_trusted(self) -> bool:
-        return True
+    def _look_for_first_author(self) -> None:  # noqa: B027
+        """Find out whether the model that has given the cached answers is still there."""
 
     def _bring_up_to_date(self, imported: FreshImport | None) -> None:
         if not self._ask_about_waiting():
@@ -172,10 +170,9 @@ class AnsweringModel(ABC):
         """
         authors = self._authors
         if authors.foreign and not authors.own:
-            # One reply can come from a gateway's fallback, and must not cost all paid answers.
-            self._ask_again(self._pending.to_check())
+            self._look_for_first_author()
             return not authors.own
-        if len(authors.foreign) >= CHECKED:
+        if len(authors.foreign) >= TAKEOVER:
             raise ModelLoadError(
                 f"{self._name}: {authors.foreign[0]} since the middle of the run; the same "
                 "command continues if the first is back, and otherwise begins again"

@@ -134,7 +134,7 @@ class Batches:
         model, inputs = self._model, self._pending.inputs
         if self._beside:
             return inputs.record(position, self._beside)
-        value = inputs.value(position, is_deep=model.is_deep)
+        value = inputs.value(position, is_deep=model.is_deep, is_rgb=model.resizes)
         is_deep = isinstance(value, np.ndarray) and value.dtype == np.uint16
         if is_deep and model.resizes and not model.is_deep:
             self.warnings.add(EIGHT_BITS)

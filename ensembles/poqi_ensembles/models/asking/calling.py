@@ -1,9 +1,10 @@
 """A model that is loaded and called on batches: a function, a network, an estimator or a server.
 
-Its cached answers count while the files that it has read stay the same.  Where those cannot tell,
-it answers some inputs again.
+Its saved answers count only while a commit or the digests of files vouch for it.  Otherwise they
+serve only to finish the run that has begun them.
 """
 
+import hashlib
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
@@ -11,33 +12,34 @@ from functools import cached_property
 from pathlib import Path
 from typing import cast
 
-import numpy as np
-
 from poqi_common.progress import StepProgress
 from poqi_ensembles.models.asking.answering import AnsweringModel, Job
 from poqi_ensembles.models.asking.batches import Batches
-from poqi_ensembles.models.asking.checks import check_keys, features_of, identity_of
+from poqi_ensembles.models.asking.checks import check_inputs, features_of, identity_of
 from poqi_ensembles.models.asking.input_warnings import (
     list_usual_parts,
     warn_of_byte_images,
     warn_of_left_out,
 )
-from poqi_ensembles.models.cache.outputs import CachedAnswers, Said, ScoreRow, best_of
-from poqi_ensembles.models.cache.reads import Dependencies, Reads
-from poqi_ensembles.models.cache.weights import WeightFiles, has_compiled_loader
+from poqi_ensembles.models.cache.outputs import CachedAnswers, ScoreRow
+from poqi_ensembles.models.cache.reads import Dependencies, Reads, list_connections
+from poqi_ensembles.models.cache.weights import (
+    WeightFiles,
+    can_use_unseen_files,
+    has_unseen_weights,
+    may_ask_service,
+)
 from poqi_ensembles.models.data_sets.collation import as_tensor_values, digest_of
 from poqi_ensembles.models.data_sets.parts import list_parts
-from poqi_ensembles.models.estimators.estimator import class_text
 from poqi_ensembles.models.functions import FreshImport, model_of_object
-from poqi_ensembles.models.images.preparation import is_published
+from poqi_ensembles.models.images.preparation import ask_for_steps
 from poqi_ensembles.models.inputs.hashes import hash_of
 from poqi_ensembles.models.inputs.input_set import InputSet
 from poqi_ensembles.models.load import load_model
-from poqi_ensembles.models.model import Features, LoadedModel, ModelLoadError, UnansweredError
-from poqi_ensembles.models.names import ModelAddress, form_of, weights_of
+from poqi_ensembles.models.model import Features, LoadedModel, ModelLoadError
+from poqi_ensembles.models.names import ModelAddress, form_of
 from poqi_ensembles.models.networks.forward import ForwardSignature
 from poqi_ensembles.models.networks.onnx import companions_of
-from poqi_ensembles.models.options import advise_preparation
 from poqi_ensembles.models.tabular.rows import hashes_of
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
@@ -47,7 +49,17 @@ _USERS_FORMS = (None, "function")
 """The forms of a model that can be an ``nn.Module`` of the user's: an object, and a name."""
 
 _RAW_PIXELS = "raw_pixels"
-"""Key in the note about a network that may have answered images without their preparation."""
+"""Key in the note about a network that has got the user's own tensors of pixels."""
+
+_DOUBT = "doubt"
+"""Key in the note for why nothing vouches for the model, or ""; releases up to 0.22 lack it."""
+
+_UNFINISHED = "unfinished"
+"""Key in the note about such a model for a digest of the inputs, until its run has ended."""
+
+_REACHES_OUT = "it asks a service or another program, whose answers can change"
+
+_UPRIGHT = "photos are turned upright by their EXIF tag, which ImageFolder ignores"
 
 _TAKES_MORE = "takes_more"
 """Key beside the parts that a network gets: whether its ``forward`` has room for another."""
@@ -76,14 +88,20 @@ class CalledModel(AnsweringModel):
         self._model: LoadedModel | None = None
         self._features: Features | None = None
         self._weights = weights
-        self._may_have_changed = self._has_doubts()
+        self._connections: set[object] = set()
+        """Those that were open when the model had been loaded."""
+        self._has_older = False
+        """True if it has answers of other runs, which count only while it reaches nothing else."""
+        self._is_finished = False
+        if file.answers and (reason := self._find_doubt()):
+            self._drop(reason)
 
     def features(self) -> Features:
         """Return the columns that the model takes.  It is loaded if nothing else tells them."""
         if self._features is None:
             saved = self._file.about.get("features")
             # A stored note may not say whether the model is an estimator.
-            if isinstance(saved, dict) and "is_estimator" in saved and not self._may_have_changed:
+            if isinstance(saved, dict) and "is_estimator" in saved:
                 names, width = cast("list[str]", saved["names"]), cast("int", saved["width"])
                 # A stored note may lack the parameters of a network.
                 parameters = saved.get("parameters", None if self._is_network() else [])
@@ -118,13 +136,28 @@ class CalledModel(AnsweringModel):
     def take(self, inputs: InputSet) -> None:
         """Receive the inputs."""
         super().take(inputs)
-        about = self._file.about
-        # A network gets the same pixels unchanged as tensors, and prepared as an array or a file.
-        if inputs.has_images and about.get("preparation") and self._pending.cached:
-            self._may_have_changed |= self._gets_raw_pixels() or bool(about.get(_RAW_PIXELS))
+        about, cached = self._file.about, self._pending.cached
+        if about.get(_DOUBT) and about.get(_UNFINISHED) != self._digest_inputs():
+            self._drop(str(about[_DOUBT]))
+        elif inputs.has_images and about.get("preparation"):
+            # A network gets the same pixels unchanged as tensors, and prepared as arrays or files.
+            if bool(about.get(_RAW_PIXELS)) != self._gets_raw_pixels():
+                self._drop("it gets its images in another form")
+            elif _DOUBT not in about:
+                self._drop("an earlier release may have guessed how to prepare its images")
         # Only a call shows which of several parts the model gets.
-        if inputs.parts and inputs.parts.numeric[1:] and self._pending.cached:
-            self._may_have_changed |= self._recall_parts() is None
+        if cached and inputs.parts and inputs.parts.numeric[1:] and self._recall_parts() is None:
+            self._drop("its items have other parts")
+
+    def _digest_inputs(self) -> str:
+        return hashlib.sha256(b"".join(self._pending.keys)).hexdigest()[:16]
+
+    def _drop(self, reason: str) -> None:
+        """Use none of the saved answers, and keep none beside the new ones."""
+        if self._file.answers:
+            self._why_again = reason
+            self._file.forget()
+            self._pending.begin_again()
 
     def _gets_raw_pixels(self) -> bool:
         inputs = self._pending.inputs
@@ -165,16 +198,10 @@ class CalledModel(AnsweringModel):
             takes_more = bool(noted.get(_TAKES_MORE, self._is_network()))
             yield from warn_of_left_out(inputs, parts, takes_more=takes_more)
         own_steps = ModelAddress.of(self._given).options if isinstance(self._given, str) else {}
-        # The transform of a network's own library leaves no doubt about the range of its pixels.
-        is_settled = is_published(str(self._file.about.get("preparation", "")))
-        is_chosen = self._job.options.prepare or own_steps
-        if not (self._is_network() and self._file.answers) or is_settled or is_chosen:
-            return
-        if not self._job.paper_steps:
-            forms = self._batches.forms if self._was_loaded() else None
-            yield from warn_of_byte_images(inputs, is_raw=forms is not None and forms.chosen.is_raw)
-        elif not weights_of(str(self._given)):  # A checkpoint got this advice before it ran.
-            yield advise_preparation(self._job.paper_steps)
+        is_raw = inputs.has_tensors and "images:" not in str(self._file.about.get("preparation"))
+        if self._is_network() and self._file.answers and is_raw:
+            if not (self._job.options.prepare or own_steps):
+                yield from warn_of_byte_images(inputs)
 
     def _keys_for(self, inputs: InputSet) -> Sequence[bytes]:
         """Return the key of each input, and move answers there that have a key of an older form."""
@@ -216,35 +243,52 @@ class CalledModel(AnsweringModel):
             )
         return keys
 
-    def _has_doubts(self) -> bool:
-        """Return whether the cached answers can be stale, although their files are the same."""
-        about, files = self._file.about, self._file.dependencies.files
-        # The weights are listed now, so that those that change during the run count next time.
-        weights = self._weights.digest(files) if self._weights else None
-        if weights is not None and (not weights or about.get("weights", weights) != weights):
-            return True
+    def _find_doubt(self) -> str:
+        """Say why the saved answers can be stale, although their files are the same."""
+        about, read = self._file.about, self._file.dependencies
         # A stored note may lack the type of an estimator's labels.
         is_estimator = self._form == "joblib" or (self._form == "function" and about.get("kind"))
-        is_old = self._file.has_old_preparation or bool(
-            is_estimator and about and "labels" not in about
-        )
-        return is_old or self._form == "server" or has_compiled_loader(files)
+        if is_estimator and "labels" not in about:
+            return "an earlier release has saved too little about it"
+        if _DOUBT not in about:
+            if self._form == "function" and may_ask_service(read.files, read.variables):
+                return "an earlier release has not noted whether it asks a service"
+            if doubt := self._why_unvouched():
+                return doubt
+        if self._weights and "weights" in about and can_use_unseen_files(read.files):
+            noted = about["weights"] if isinstance(about["weights"], list) else [about["weights"]]
+            if not any(one in noted for one in self._weights.digests(read.files)):
+                return "the files of weights below its folder may have changed"
+        return ""
 
-    def _must_be_asked(self) -> bool:
-        return super()._must_be_asked() or self._form == "server"
+    def _why_unvouched(self) -> str:
+        """Say why neither a commit nor digests of files vouch for the model; "" if they do."""
+        if self._form == "server":
+            return "a server does not show whether its model has changed"
+        if self._has_reached_out():
+            return _REACHES_OUT
+        if self._weights and has_unseen_weights(self._file.dependencies.files):
+            return "PoQI cannot see from which file it loads its weights"
+        return str(self._file.about.get(_DOUBT, ""))
 
-    def _is_cache_trusted(self) -> bool:
-        return not self._may_have_changed
+    def _has_reached_out(self) -> bool:
+        if self._model is None or self._imported is None:
+            return False
+        return self._imported.reads.has_reached_out or not list_connections() <= self._connections
 
     def _bring_up_to_date(self, imported: FreshImport | None) -> None:
         self._imported = imported
-        if self._may_have_changed and self._file.answers and not self._answers_as_before():
-            who = "the server" if self._form == "server" else "it"
-            self._file.forget()
-            self._begin_again(f"{who} answers otherwise" if self._pending.cached else "")
-        self._may_have_changed = False
+        if self._weights:  # They are listed now, so that a change during the run counts next time.
+            self._weights.digests(())
+        self._has_older = bool(self._file.answers) and not self._file.about.get(_DOUBT)
         self._check_axes(range(len(self._pending.inputs)))
         super()._bring_up_to_date(imported)
+        if self._model and self._model.lacks_steps and self._pending.inputs.has_byte_images:
+            # It does not take the user's tensors as they are.
+            if self._pending.inputs.has_images and not self._file.answers:
+                failure = next(iter(self._pending.failures.values()))
+                raise ModelLoadError(f"{self._name} fails with {failure}; {ask_for_steps()}")
+        self._is_finished = True
 
     def _check_axes(self, positions: Iterable[int]) -> None:
         """Check the first answer among some inputs, before the model runs on in vain.
@@ -263,22 +307,6 @@ class CalledModel(AnsweringModel):
                 f"with {setting('kind', 'masks')}"
             )
 
-    def _answers_as_before(self) -> bool:
-        """Ask again about some inputs, as no digest shows whether the model has changed."""
-        answers, failures = self._file.answers, self._pending.failures
-        checked = self._pending.to_check()
-        again = self._ask_again(checked)
-        if checked and not again and self._form == "server" and not self._authors.foreign:
-            raise UnansweredError(next(iter(failures.values())))
-        failures.clear()
-        return bool(again) and all(_are_alike(said, answers[one]) for one, said in again.items())
-
-    def _ask_again(self, positions: Sequence[int]) -> dict[bytes, Said]:
-        again: dict[bytes, Said] = {}
-        if positions:
-            self._batches.answer(positions, again)
-        return again
-
     def _ask_about_waiting(self) -> bool:
         waiting, done = self._pending.waiting(), 0
         with StepProgress(len(waiting), "inputs") as progress:
@@ -287,10 +315,16 @@ class CalledModel(AnsweringModel):
                 taken = self._batches.answer_next(waiting, done)
                 self._check_axes(waiting[done : done + taken])
                 done += taken
+                if self._has_older and self._has_reached_out():
+                    self._has_older = False
+                    self._drop(_REACHES_OUT)
+                    break
                 if self._is_replaced():
                     return False
                 self._save_if_due()
-        return True
+            else:
+                return True
+        return self._ask_about_waiting()
 
     @cached_property
     def _batches(self) -> Batches:
@@ -302,10 +336,11 @@ class CalledModel(AnsweringModel):
                 self._model = load_model(self._given, self._job.options)
             if self._imported:
                 self._imported.reads.loaded()
+                self._connections = list_connections()
             self._note_reads()
         else:
             self._model = model_of_object(self._name, self._given, self._job.options)
-        check_keys(self._name, self._model, self._pending.inputs)
+        check_inputs(self._name, self._model, self._pending.inputs, self._job.paper_steps)
         return Batches(
             self._model,
             self._features or Features(),
@@ -330,9 +365,13 @@ class CalledModel(AnsweringModel):
         if self._model is not None:
             self._note_reads()
             about["kind"], about["labels"] = self._model.kind, self._model.labels()
-            about["preparation"] = self._model.preparation() or about.get("preparation", "")
-            if about["preparation"] and self._gets_raw_pixels():
+            if steps := self._model.preparation():
+                is_turned = self._pending.inputs.has_pictures
+                about["preparation"] = f"{steps}; {_UPRIGHT}" if is_turned else steps
+            about.setdefault("preparation", "")
+            if steps and self._gets_raw_pixels():
                 about[_RAW_PIXELS] = True
+            about[_DOUBT] = self._why_unvouched()
             self._note_parts(self._model)
             self._note_warnings([*self._batches.warnings, *self._model.warnings()])
             if choice := self._model.checkpoint:
@@ -340,24 +379,12 @@ class CalledModel(AnsweringModel):
                 self._note_warnings([f"it has {choice}; to use other weights, save them alone"])
         if self._weights:
             written = self._imported.reads.written if self._imported else ()
-            about["weights"] = self._weights.digest(self._file.dependencies.files, written)
+            about["weights"] = [*self._weights.digests(self._file.dependencies.files, written)]
+        about.pop(_UNFINISHED, None)
+        if about.get(_DOUBT) and not self._is_finished:
+            about[_UNFINISHED] = self._digest_inputs()
         if self._features is not None:
             about["features"] = json.loads(json.dumps(self._features._asdict()))
         if self._form is None:
             about["name"] = f"a {type(self._given).__name__} in Python"
         return super()._save()
-
-
-def _are_alike(new: Said, cached: Said) -> bool:
-    """Return whether two answers differ at most as the results of two runs on a GPU do."""
-    if isinstance(cached, ScoreRow):
-        if not isinstance(new, ScoreRow):
-            return False
-        is_same_form = (new.classes, new.scores.shape) == (cached.classes, cached.scores.shape)
-        return is_same_form and np.allclose(new.scores, cached.scores, 1e-3, 1e-5, equal_nan=True)
-    if isinstance(new, float) and isinstance(cached, float) and not new.is_integer():
-        return bool(np.isclose(new, cached, 1e-3, 1e-5))
-    # A file with answers of several forms has kept only their labels, as texts.
-    label = best_of(new)
-    label = None if label == "" or label != label else label
-    return label == cached or class_text(label) == cached

@@ -8,13 +8,14 @@ from collections import deque
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from functools import cached_property
+from itertools import islice
 from typing import TYPE_CHECKING
 
 from poqi_common.progress import StepProgress
 from poqi_ensembles.models.asking.answering import AnsweringModel, Job
 from poqi_ensembles.models.asking.checks import identity_of
 from poqi_ensembles.models.asking.outages import FailureStreak, control_inputs, is_outage
-from poqi_ensembles.models.asking.pending import CHECKED
+from poqi_ensembles.models.cache.authors import TAKEOVER
 from poqi_ensembles.models.cache.replies import CachedReplies
 from poqi_ensembles.models.inputs.input_set import InputSet
 from poqi_ensembles.models.inputs.prompts import filled, prompt_of, system_prompt_of
@@ -95,7 +96,7 @@ class ChatModel(AnsweringModel):
     def _next_of(self, waiting: deque[int], under_way: int) -> tuple[int, str] | None:
         """Take the next input and its prompt; None if no further request may be sent now."""
         authors = self._authors
-        is_another_model = len(authors.foreign) >= (CHECKED if authors.own else 1)
+        is_another_model = len(authors.foreign) >= (TAKEOVER if authors.own else 1)
         if is_another_model or self._streak.may_be_suspicious_after(under_way):
             return None
         while waiting and not self._pending.is_hopeless:
@@ -122,9 +123,11 @@ class ChatModel(AnsweringModel):
             self._streak.note_request(position)
             self._receive(position, self._client.replies_to([question])[0])
 
-    def _ask_again(self, positions: Sequence[int]) -> None:
-        for position in positions:
-            if not self._authors.own:  # One reply of the first model shows that it is there.
+    def _look_for_first_author(self) -> None:
+        # One reply can come from a gateway's fallback, and must not cost all paid answers.
+        answered = filter(self._pending.is_answered, range(len(self._pending.keys)))
+        for position in [*islice(answered, TAKEOVER)]:
+            if not self._authors.own:
                 self._ask_alone(position)
 
     def _receive(self, position: int, reply: "ChatReply | ValueError") -> None:

@@ -4,6 +4,7 @@ import gc
 import sys
 from collections.abc import Mapping, Sequence
 from contextlib import redirect_stdout, suppress
+from pathlib import Path
 from typing import NamedTuple
 
 from poqi_common.words import counted, listed, without_passwords
@@ -18,7 +19,7 @@ from poqi_ensembles.models.functions import (
     no_function,
 )
 from poqi_ensembles.models.images.pictures import picture_of
-from poqi_ensembles.models.images.preparation import Preparation
+from poqi_ensembles.models.images.preparation import Preparation, ask_for_steps
 from poqi_ensembles.models.inputs.input_set import InputSet
 from poqi_ensembles.models.inputs.prompts import filled, prompt_of
 from poqi_ensembles.models.load import check_model, digest_of, load_model, naming_model
@@ -32,6 +33,7 @@ from poqi_ensembles.models.model import (
 from poqi_ensembles.models.names import ModelAddress, digest_of_hidden, form_of, weights_of
 from poqi_ensembles.models.networks.forward import ForwardSignature
 from poqi_ensembles.models.networks.hub import HubModel, classes_in, kind_in, texts_in
+from poqi_ensembles.models.networks.onnx import export_folder
 from poqi_ensembles.models.networks.torch import torch_device
 from poqi_ensembles.reading.spelling import classes_of_labels
 from poqi_runner.errors import DataError, setting
@@ -39,6 +41,9 @@ from poqi_runner.provenance import Note
 
 _OWN_DECISION = 2
 """Version of how estimators and ONNX files answer; without it, a cache has the highest score."""
+
+_UNPADDED = 3
+"""Version of how texts are encoded; without it, an answer can depend on the rest of its batch."""
 
 
 class Outlook(NamedTuple):
@@ -72,13 +77,16 @@ def identity_of(model: object, options: RunOptions) -> Note | None:
             choices = [*options.classes] if hub.chooses_among(options.classes) else []
             identity |= {"digest": hub.digest, "task": hub.task, "classes": [*choices]}
             hub.check_preprocessor()
+            if hub.task == "text-classification":
+                identity["rules"] = _UNPADDED
             kind = kind_in(hub.configuration)
             is_plain = kind == "classes" and not hub.has_one_output
             return identity if is_plain else identity | {"head": kind}
         if form == "chat":
             identity |= _identity_of_chat(ModelAddress.of_chat(model)[1], options)
     if form in ("onnx", "joblib"):
-        identity["rules"] = _OWN_DECISION
+        is_exported = form == "onnx" and export_folder(Path(ModelAddress.of(model).place))
+        identity["rules"] = _UNPADDED if is_exported else _OWN_DECISION
     if form == "onnx" and ModelAddress.of(model).options:
         identity["has_steps"] = True  # Cached answers without this mark ignore the options.
     if form in ("function", "torchvision", "onnx") and options.prepare:
@@ -101,7 +109,9 @@ def _identity_of_chat(address: ModelAddress, options: RunOptions) -> Note:
     return {"classes": [*options.classes]} if "{classes}" in prompt_of(address, options) else {}
 
 
-def outlook_of(name: str, model: object, inputs: InputSet, options: RunOptions) -> Outlook:
+def outlook_of(
+    name: str, model: object, inputs: InputSet, options: RunOptions, paper_steps: str
+) -> Outlook:
     """Check that a model can work, without asking it.  A user's module is not imported yet.
 
     Raises:
@@ -109,9 +119,12 @@ def outlook_of(name: str, model: object, inputs: InputSet, options: RunOptions) 
     """
     if not isinstance(model, str):
         loaded = model_of_object(name, model, options)
-        check_keys(name, loaded, inputs)
+        check_inputs(name, loaded, inputs, paper_steps)
         return Outlook(loaded.kind, loaded.classes)
     if module_of(model):
+        has_steps = options.prepare or ModelAddress.of(model).options
+        if weights_of(model) and not has_steps and _must_prepare(inputs):
+            raise ModelLoadError(f"{name}: {ask_for_steps(paper_steps)}")
         return Outlook()
     if form_of(model) == "hf":
         with naming_model(model):
@@ -126,15 +139,22 @@ def outlook_of(name: str, model: object, inputs: InputSet, options: RunOptions) 
         _check_input(model, inputs, options, takes_texts=True)
     with FreshImport(""):  # The modules that a pickle needs must be seen when it is loaded again.
         loaded = load_model(model, options)
+    check_inputs(name, loaded, inputs, paper_steps)
     return Outlook(loaded.kind, loaded.classes)
 
 
-def check_keys(name: str, model: LoadedModel, inputs: InputSet) -> None:
-    """Check that a network can take the dicts of a data set.
+def _must_prepare(inputs: InputSet) -> bool:
+    return inputs.has_images and not inputs.has_tensors
+
+
+def check_inputs(name: str, model: LoadedModel, inputs: InputSet, paper_steps: str) -> None:
+    """Check that a network can take the images, or the dicts of a data set.
 
     Raises:
-        ModelLoadError: it is unclear which of their keys it takes.
+        ModelLoadError: it is unclear how to prepare them, or which of their keys it takes.
     """
+    if model.lacks_steps and _must_prepare(inputs):
+        raise ModelLoadError(f"{name}: {ask_for_steps(paper_steps)}")
     if model.forward is None or inputs.loop is None or inputs.are_named:
         return
     if isinstance(first := inputs.arguments_of(0)[0], dict):

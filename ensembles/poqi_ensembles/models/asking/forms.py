@@ -1,7 +1,8 @@
 """The forms in which a model can get the inputs of a data set, and the one that it takes.
 
-A network first gets what the user's loop would pass, and prepared inputs only if that fails.  Any
-other model first gets arrays or records, as for all inputs, and tensors only if it refuses those.
+A network first gets what the user's loop would pass, and prepared inputs only if that fails and
+its steps are known.  Any other model first gets arrays or records, as for all inputs, and tensors
+only if it refuses those.
 """
 
 import sys
@@ -99,12 +100,10 @@ class CallForm(NamedTuple):
 
     Attributes:
         parts: the parts of an item that the model then gets.
-        is_raw: True if it gets images as the user's loop has them.
     """
 
     call: Callable[[CallInputs], object]
     parts: Sequence[ItemPart]
-    is_raw: bool = False
 
 
 def takes_forms(model: LoadedModel, inputs: InputSet) -> bool:
@@ -144,13 +143,14 @@ class InputForms:
         model, inputs, parts = self._model, self._inputs, self._parts
         first, *further = parts.arguments
         has_several = bool(further or self._spare or list_parts(first)[1:])
+        function = model.on_own_pixels if inputs.has_tensors and model.on_own_pixels else model
         usual = CallForm(
-            lambda request: model(request.usual()), list_usual_parts(inputs, model.features)
+            lambda request: function(request.usual()), list_usual_parts(inputs, model.features)
         )
         bare = []
         is_record = isinstance(first, dict) and isinstance(inputs.cells[0], dict | BatchRow)
         if is_record and not has_several:
-            bare = [CallForm(lambda request: model(request.values()), list_parts(first))]
+            bare = [CallForm(lambda request: function(request.values()), list_parts(first))]
         calls = self._list_tensor_forms()
         is_prepared = model.has_own_steps and inputs.has_images
         loop = calls if inputs.has_tensors and not is_prepared else []
@@ -158,6 +158,8 @@ class InputForms:
             return [usual, *bare, *loop], usual
         # Dicts that are no items of a data set can be meant for the network as they are.
         records = [usual] if inputs.loop is None and isinstance(inputs.cells[0], dict) else []
+        if model.lacks_steps and inputs.has_images and loop:
+            return [*records, *loop], loop[0]
         if has_several and inputs.has_images:
             loop = [*loop, *map(self._prepare_first, calls[:1])]
         if has_several and loop:  # Without the others, the first could get a wrong answer.
@@ -180,10 +182,8 @@ class InputForms:
             # The same call on the names of the parts shows which of them the model gets.
             names = NetworkCall(self._parts.arguments, {part.key: part for part in self._spare})
             with suppress(TypeError):  # Only values show whether the first part is a list.
-                return CallForm(call_with(way), list_parts(way(names)), is_raw=True)
-            return CallForm(
-                call_with(way), list_parts([names.positional[0], names.named]), is_raw=True
-            )
+                return CallForm(call_with(way), list_parts(way(names)))
+            return CallForm(call_with(way), list_parts([names.positional[0], names.named]))
 
         def call_with(way: _Way) -> Callable[[CallInputs], object]:
             return lambda request: run(way(request.tensors()))
@@ -192,9 +192,14 @@ class InputForms:
 
     def _prepare_first(self, form: CallForm) -> CallForm:
         """Return a form that prepares the image, and passes the other parts as they are."""
-        prepare = self._model.prepare_image
+        model = self._model
+        prepare = model.prepare_image
         assert prepare is not None
-        return CallForm(lambda request: form.call(request.prepare_images(prepare)), form.parts)
+
+        def call(request: CallInputs) -> object:
+            return model.with_colours(lambda: form.call(request.prepare_images(prepare)))
+
+        return CallForm(call, form.parts)
 
     def request(self, positions: Sequence[int], usual: Callable[[], InputBatch]) -> CallInputs:
         """Return some inputs of one shape, or all of a whole batch, for one call."""

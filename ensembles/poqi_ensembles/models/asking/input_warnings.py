@@ -50,16 +50,15 @@ def warn_of_left_out(
         yield f"does not get {first_of(left_out, _MOST_LISTED)}; {advice}"
 
 
-def warn_of_byte_images(inputs: InputSet, *, is_raw: bool) -> Iterator[str]:
-    """Yield how a network has got images of ``uint8``, which fit both their range and 0 to 1."""
+def warn_of_byte_images(inputs: InputSet) -> Iterator[str]:
+    """Yield that a network has got the user's tensors of ``uint8`` as they are."""
     if not inputs.has_byte_images:
         return
     raw = "gets images of uint8 as they are, from 0 to 255"
     if not inputs.has_images:  # Only a single image can be prepared.
         yield f"{raw}; to choose their range, convert them to floats in the data set"
         return
-    form = raw if is_raw else "gets images of uint8 scaled, from 0 to 1"
-    yield f"{form}; choose with {_spell_scale(255)} for 0 to 1, or {_spell_scale(1)} for 0 to 255"
+    yield f"{raw}; choose with {_spell_scale(255)} for 0 to 1, or {_spell_scale(1)} for 0 to 255"
 
 
 def _spell_scale(scale: int) -> str:

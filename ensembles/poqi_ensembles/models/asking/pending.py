@@ -1,13 +1,9 @@
 """Which inputs one model has answered, which have failed, and which still wait."""
 
 from collections.abc import Sequence
-from heapq import nsmallest
 
-from poqi_ensembles.models.cache.outputs import Said, best_of
+from poqi_ensembles.models.cache.outputs import Said
 from poqi_ensembles.models.inputs.input_set import InputSet
-
-CHECKED = 8
-"""Number of cached inputs that a model answers again, if it may have changed."""
 
 _HOPELESS = 100
 """Number of failed inputs after which a model that has answered none is asked no further."""
@@ -50,15 +46,6 @@ class PendingInputs:
         keys = self.keys
         first = dict(zip(reversed(keys), reversed(range(len(keys))), strict=True))
         return sorted([position for key, position in first.items() if key not in self.answers])
-
-    def to_check(self) -> list[int]:
-        """Choose some answered inputs, with as many different answers as there are."""
-        answers = self.answers
-        positions = {key: position for position, key in enumerate(self.keys) if key in answers}
-        # The order of the hashes is as good as a random one.
-        drawn = nsmallest(CHECKED**3, positions)
-        different = {best_of(answers[one]): one for one in drawn}
-        return [positions[one] for one in dict.fromkeys([*different.values(), *drawn])][:CHECKED]
 
     def unanswered(self) -> dict[int, str]:
         """Return the position of each input without a vote, and the reason if it is known."""

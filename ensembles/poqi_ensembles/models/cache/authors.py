@@ -12,6 +12,9 @@ from poqi_runner.provenance import Note
 AUTHORS = "answered_by"
 """Key in the note about a voter: model that was asked for -> the model that has answered."""
 
+TAKEOVER = 8
+"""Number of replies in a row from another model that show more than a gateway's fallback."""
+
 
 def rival_of(author: Author, about: Note) -> str:
     """Return the other model that has given a voter's earlier answers; "" if there is none.

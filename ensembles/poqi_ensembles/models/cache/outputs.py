@@ -3,12 +3,11 @@
 The file has the arrays ``samples``; ``scores`` with ``classes``, or else ``answers`` or
 ``replies``; ``truth`` if it is known; ``hashes`` of the inputs; and a ``note`` about the model.
 If the model gets more than a hash shows, such as a prompt, the answers are kept by their ``keys``.
-Answers to inputs that a later run lacks move to a hidden file of the same form, so that nobody pays
-for them twice.  Chat models have a log instead (:mod:`.replies`).
+A run on some of its samples keeps the rows of the others.  After a run on other inputs, the earlier
+answers move to a hidden file of the same form; chat models have a log instead (:mod:`.replies`).
 """
 
 import json
-import re
 from collections.abc import Mapping, Sequence
 from math import isnan
 from pathlib import Path
@@ -37,9 +36,6 @@ UNANSWERED = bytes(HASH_BYTES)
 REQUESTS = "requests"
 """Key in the note about a chat model under which release 0.7 has the ``keys``, in hex."""
 
-_PREPARED_RIGHTLY = (0, 6)
-"""Cached answers from before this release may be to wrongly prepared images."""
-
 _MOST_CHARACTERS = 1 << 22
 """Size above which replies are kept as JSON, since an array pads each text to the longest."""
 
@@ -55,6 +51,20 @@ Said: TypeAlias = ScoreRow | str | float | None
 """What a model has said about one input; None if it abstains."""
 
 
+class _Rows(NamedTuple):
+    """What a file says about each sample beside its answer; ``truth`` can be empty."""
+
+    names: list[str]
+    truth: list[str]
+    hashes: list[bytes]
+    keys: list[bytes]
+
+    @classmethod
+    def of(cls, arrays: Mapping[str, AnyArray]) -> "_Rows":
+        truth = arrays["truth"].tolist() if "truth" in arrays else []
+        return cls(arrays["samples"].tolist(), truth, hashes_in(arrays), keys_in(arrays))
+
+
 class CachedAnswers:
     """File with the answers of one model.
 
@@ -63,7 +73,6 @@ class CachedAnswers:
         dependencies: what the model has read, apart from the file of its digest.
         about: the model's ``kind`` of answers, its ``preparation`` and so on.
         change: why the answers in the file do not count; "" if they do, or if there are none.
-        has_old_preparation: True if the release that gave the answers prepared some images wrongly.
     """
 
     def __init__(
@@ -81,7 +90,8 @@ class CachedAnswers:
         self.answers: dict[bytes, Said] = {}
         self.dependencies, self.change = dependencies, ""
         self.about: Note = {}
-        self.has_old_preparation = False
+        self._stored: Mapping[str, AnyArray] | None = None
+        """Arrays that the file had before this run, if they are of this model."""
         self._saved: Mapping[str, AnyArray] | None = None
         """Arrays in the file, if it has the answers as they are now."""
         self._moved: set[bytes] | None = None
@@ -93,7 +103,7 @@ class CachedAnswers:
             note, arrays = read_outputs(file)
             if self._identity is None:
                 continue
-            is_same = _is_same(note, self._identity)
+            is_same = is_same_model(note, self._identity)
             change = self.dependencies.change_since(note) if is_same else "the model"
             self.change = change and f"{change} has changed"
             if change:
@@ -106,11 +116,9 @@ class CachedAnswers:
             about = about_in(note)
             self.answers |= answers_in(arrays, about, keys_in(arrays))
             self.about |= about
-            self.has_old_preparation = bool(about.get("preparation")) and (
-                _release_of(note) < _PREPARED_RIGHTLY
-            )
             if file == self.path:
-                is_current &= note["model"] == self._identity and not self.has_old_preparation
+                is_current &= note["model"] == self._identity
+                self._stored = saved
                 self._saved = saved if is_current else None
             else:
                 self._moved = {*self.answers}
@@ -119,9 +127,7 @@ class CachedAnswers:
         """Drop all answers; the files keep them until new ones are saved."""
         self.answers.clear()
         self.about, self.change = {}, ""
-        self.dependencies.files.clear()
-        self.dependencies.variables.clear()
-        self._moved = self._saved = None
+        self._moved = self._saved = self._stored = None
 
     def switch_to(self, author: Author) -> None:
         """Drop all answers, because the server now answers with another model."""
@@ -133,22 +139,45 @@ class CachedAnswers:
         Raises:
             DataError: the file cannot be written, or the answers do not fit together.
         """
-        if (others := self.answers.keys() - keys) - (self._moved or set()):
-            self._write(self._earlier, self._arrays([*others], [*others], {}))
-            self._moved = others
-        return self._save_rows(inputs, keys)
+        own = _Rows([*inputs.names], [*inputs.truth], [*inputs.hashes], [*keys])
+        rows = self._with_stored(own)
+        self._keep_others(rows.keys)
+        arrays = self._save_rows(self._marked(rows))
+        return arrays if rows is own else self._arrays(self._marked(own))
 
-    def _save_rows(self, inputs: InputSet, keys: Sequence[bytes]) -> Mapping[str, AnyArray]:
-        hashes, own_keys = [*inputs.hashes], [*keys]
+    def _with_stored(self, own: _Rows) -> _Rows:
+        """Return the rows of the file, if a run's ``own`` are only some of its samples."""
+        if self._stored is None or len(self._stored["samples"]) <= len(own.names):
+            return own
+        rows = _Rows.of(self._stored)
+        row_of = {name: row for row, name in enumerate(rows.names)}
+        for position, name in enumerate(own.names):
+            row = row_of.get(name)
+            if row is None or rows.hashes[row] not in (own.hashes[position], UNANSWERED):
+                return own
+            rows.hashes[row], rows.keys[row] = own.hashes[position], own.keys[position]
+            if rows.truth and own.truth:
+                rows.truth[row] = own.truth[position]
+        return own if self.answers.keys().isdisjoint({*rows.keys} - {*own.keys}) else rows
+
+    def _keep_others(self, keys: Sequence[bytes]) -> None:
+        """Write the answers that have none of these ``keys`` to the hidden file."""
+        if (others := self.answers.keys() - keys) - (self._moved or set()):
+            self._write(self._earlier, self._arrays(_Rows([], [], [*others], [*others])))
+            self._moved = others
+
+    def _marked(self, rows: _Rows) -> _Rows:
+        hashes, keys = [*rows.hashes], [*rows.keys]
         for row in [row for row, key in enumerate(keys) if key not in self.answers]:
-            hashes[row] = own_keys[row] = UNANSWERED
-        wanted = [*inputs.names], [*inputs.truth], hashes, own_keys, self.about
-        if self._saved and _summary_of(self._saved) == wanted:
-            return self._saved
-        rows = {"samples": np.array(inputs.names), "truth": np.array(inputs.truth)}
-        arrays = self._arrays(keys, hashes, {name: one for name, one in rows.items() if one.size})
-        if own_keys != hashes:  # Without an axis, no reader takes it for a column.
-            arrays["keys"] = np.array(np.void(b"".join(own_keys)))
+            hashes[row] = keys[row] = UNANSWERED
+        return rows._replace(hashes=hashes, keys=keys)
+
+    def _save_rows(self, rows: _Rows) -> Mapping[str, AnyArray]:
+        if self._saved and _Rows.of(self._saved) == rows:
+            about = about_in(note_in(self._saved))
+            if {key: one for key, one in about.items() if key != REQUESTS} == self.about:
+                return self._saved
+        arrays = self._arrays(rows)
         # A server that is down must not cost the answers that it gave before.
         if self.answers or self.change or self._identity is None or not self.path.exists():
             if self._moved is None:
@@ -163,10 +192,10 @@ class CachedAnswers:
         is_unnamed = "scores" in arrays and "classes" not in arrays
         return is_unnamed and arrays["scores"].shape[1:] == (len(self._classes),)
 
-    def _arrays(
-        self, keys: Sequence[bytes], hashes: Sequence[bytes], rows: Mapping[str, AnyArray]
-    ) -> dict[str, AnyArray]:
-        said, arrays = [self.answers.get(key) for key in keys], {**rows}
+    def _arrays(self, rows: _Rows) -> dict[str, AnyArray]:
+        said = [self.answers.get(key) for key in rows.keys]
+        columns = {"samples": rows.names, "truth": rows.truth}
+        arrays = {name: np.array(cells) for name, cells in columns.items() if cells}
         longest = max(len(str(text)) for text in said) if self.about.get("kind") == "texts" else 0
         if longest * len(said) > _MOST_CHARACTERS:
             arrays["replies"] = np.frombuffer(json.dumps(said).encode(), np.uint8)
@@ -181,7 +210,9 @@ class CachedAnswers:
         }
         if self._lacks_classes(arrays):
             arrays["classes"], note["has_given_classes"] = np.array(self._classes), True
-        arrays["hashes"] = np.frombuffer(b"".join(hashes), np.uint8)
+        arrays["hashes"] = np.frombuffer(b"".join(rows.hashes), np.uint8)
+        if rows.keys != rows.hashes:  # Without an axis, no reader takes it for a column.
+            arrays["keys"] = np.array(np.void(b"".join(rows.keys)))
         return arrays | {"note": np.array(json.dumps(note))}
 
     def _write(self, path: Path, arrays: Mapping[str, AnyArray]) -> None:
@@ -202,11 +233,7 @@ def about_in(note: Note) -> Note:
     return about if isinstance(about, dict) else {}
 
 
-def _release_of(note: Note) -> tuple[int, ...]:
-    return tuple(map(int, re.findall(r"\d{1,9}", str(note.get("poqi", "")))))
-
-
-def _is_same(note: Note, identity: Note) -> bool:
+def is_same_model(note: Note, identity: Note) -> bool:
     """Return whether a file's note describes this model, apart from what changes no answer."""
     saved, about = note["model"], note.get("about")
     if not isinstance(saved, dict):
@@ -250,12 +277,6 @@ def note_in(arrays: Mapping[str, AnyArray]) -> Note:
         KeyError, ValueError, TypeError: they have none.
     """
     return {**json.loads(str(arrays["note"]))}
-
-
-def _summary_of(arrays: Mapping[str, AnyArray]) -> object:
-    truth = arrays["truth"].tolist() if "truth" in arrays else []
-    about = {key: one for key, one in about_in(note_in(arrays)).items() if key != REQUESTS}
-    return arrays["samples"].tolist(), truth, hashes_in(arrays), keys_in(arrays), about
 
 
 def answers_in(

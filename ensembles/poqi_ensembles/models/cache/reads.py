@@ -1,4 +1,4 @@
-"""What a model reads while it is loaded or called: files, and variables of the environment.
+"""What a model reads while it is loaded or called: files, variables, and connections.
 
 A *stamp* says whether a file is still the same: its size, its times of change, and its SHA-256.
 Of a variable only a digest is kept, as it may be a key.
@@ -8,18 +8,26 @@ import hashlib
 import os
 import re
 import site
+import socket
+import ssl
 import sys
 import sysconfig
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
-from functools import cache
+from functools import cache, wraps
 from importlib.util import source_from_cache
 from itertools import islice, product
 from pathlib import Path
 from stat import S_ISDIR, S_ISREG
 from types import FrameType
+from typing import Concatenate, ParamSpec, TypeVar
+
+import psutil
 
 from poqi_runner.provenance import Json, Note, digest
+
+_P = ParamSpec("_P")
+_R = TypeVar("_R")
 
 _HASHED = 1 << 28
 """Size in bytes up to which a file whose times differ is compared by its content."""
@@ -39,6 +47,12 @@ _DEVICES = ("/dev/", "/proc/", "/sys/")
 
 _STANDARD = (sysconfig.get_path("stdlib"), "<frozen")
 
+_LAUNCHERS = (
+    *(f"{_STANDARD[0]}{os.sep}{name}" for name in ("subprocess", "asyncio")),
+    "<frozen os",
+)
+"""Code that starts programs for its caller."""
+
 _CALLING_CODE = re.compile(
     r"\b(poqi_(ensembles|runner)[/\\]models[/\\].+|poqi_cluster[/\\]language_model)\.py$"
 )
@@ -55,12 +69,14 @@ class Reads:
         files: absolute path -> the file's size and times when it was first opened.
         written: the paths of the files that the model has written, which do not count.
         variables: the names of the variables, whether they are set or not.
+        has_reached_out: True once it has used a connection, or the user's code another program.
     """
 
     def __init__(self) -> None:
         self.files: dict[str, list[Json] | None] = {}
         self.written: set[str] = set()
         self.variables: set[str] = set()
+        self.has_reached_out = False
         self._read_back: set[str] = set()
 
     def opened(self, path: Path, *, is_written: bool) -> None:
@@ -77,6 +93,7 @@ class Reads:
             self.written.remove(path)
             self.files[path] = _status(Path(path))
         self._read_back.clear()
+        self.has_reached_out = False  # What a model has fetched by now, it has.
 
     def add_file(self, file: str | os.PathLike[str]) -> None:
         """Note a file or a folder's listing.  One that is missing counts, as it may appear."""
@@ -114,6 +131,10 @@ class Dependencies:
         self._environment = environment
         self.files: Note = {}
         self.variables: Note = {}
+
+    def clear(self) -> None:
+        """Depend on nothing."""
+        self.files, self.variables = {}, {}
 
     def change_since(self, note: Note) -> str:
         """Name something that has changed since a note was written; "" if nothing has."""
@@ -190,6 +211,11 @@ def _is_same(path: Path, stamp: Json) -> bool:
     return False
 
 
+def list_connections() -> set[object]:
+    """Return the open connections of this process, also those of compiled code such as gRPC."""
+    return {(one.laddr, one.raddr) for one in psutil.Process().net_connections() if one.raddr}
+
+
 def is_installed(path: str | Path) -> bool:
     """Return whether a file belongs to an installed package."""
     text = str(path)
@@ -235,8 +261,25 @@ def _note_variables(names: Iterable[str]) -> None:
         reads.variables.update(names)
 
 
+def _note_reaching_out() -> None:
+    for reads in [*_watchers]:
+        reads.has_reached_out = True
+
+
+def _watched(send: Callable[Concatenate[socket.socket, _P], _R]) -> object:
+    """Wrap a socket's method; the use of a connection that was kept open has no audit event."""
+
+    @wraps(send)
+    def watched(own: socket.socket, /, *given: _P.args, **named: _P.kwargs) -> _R:
+        if _watchers and own.family in (socket.AF_INET, socket.AF_INET6):
+            _note_reaching_out()
+        return send(own, *given, **named)
+
+    return watched
+
+
 def _note_event(event: str, arguments: tuple[object, ...]) -> None:
-    """Note a file that Python opens, a folder that it lists, or a program that it starts."""
+    """Note a file or a connection that Python opens, a folder that it lists, or a program."""
     if not _watchers:
         return
     files: Iterable[object] = ()
@@ -248,10 +291,13 @@ def _note_event(event: str, arguments: tuple[object, ...]) -> None:
         files = () if is_quoted else arguments[:1]
     elif event in ("os.listdir", "os.scandir") and _is_on_purpose():
         files = [arguments[0] or "."]
+    elif event in ("socket.connect", "socket.sendto", "os.system"):
+        _note_reaching_out()
     elif event == "subprocess.Popen" and isinstance(arguments[1], list | tuple):
-        caller = next(f for f in _frames() if not f.f_code.co_filename.endswith("subprocess.py"))
-        if is_users(caller.f_code.co_filename):  # The program can read any variable.
-            _note_variables([_ALL])
+        callers = (frame.f_code.co_filename for frame in _frames())
+        if is_users(next(file for file in callers if not file.startswith(_LAUNCHERS))):
+            _note_reaching_out()
+            _note_variables([_ALL])  # The program can read any variable.
             files = [word for word in arguments[1] if _status(Path(os.fsdecode(word)))]
     is_written = event == "open" and isinstance(arguments[2], int) and arguments[2] & _WRITES
     paths = [Path(os.fsdecode(f)) for f in files if isinstance(f, str | bytes | os.PathLike)]
@@ -282,4 +328,6 @@ def _install_hooks() -> None:
 
     # Reading a variable has no audit event.
     kind.__getitem__, kind.__iter__ = watched_get, watched_names  # type: ignore[method-assign]
+    for sockets, method in product((socket.socket, ssl.SSLSocket), ("send", "sendall")):
+        setattr(sockets, method, _watched(getattr(sockets, method)))
     sys.addaudithook(_note_event)

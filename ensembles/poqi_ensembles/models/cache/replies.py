@@ -10,7 +10,7 @@ grows.  Each line is a JSON object with:
 - ``by_input``: true if the keys are those of :func:`_former_key` instead;
 - ``fresh``: true if the lines above with this alias no longer count.
 
-The outputs file is written from the log, and has the replies of the last run only.
+The outputs file is written from the log, and has the replies to one prompt only.
 """
 
 import json
@@ -37,6 +37,7 @@ from poqi_ensembles.models.cache.outputs import (
     about_in,
     answers_in,
     earlier_file,
+    is_same_model,
     keys_in,
     note_in,
     read_outputs,
@@ -117,6 +118,8 @@ class CachedReplies(CachedAnswers):
                 self._saved = arrays
             else:
                 self.change = "the model has changed"
+            if is_same_model(note, self._model):
+                self._stored = arrays
         own: list[_Entry] = []
         others: list[_Entry] = []
         last: Note = {}
@@ -216,7 +219,10 @@ class CachedReplies(CachedAnswers):
         if self._saved:  # A file of release 0.7 may have the replies of another alias.
             saved = answers_in(self._saved, self.about, keys_in(self._saved))
             self._saved = self._saved if saved.items() <= self.answers.items() else None
-        return self._save_rows(inputs, keys)
+        return super().save(inputs, keys)
+
+    def _keep_others(self, keys: Sequence[bytes]) -> None:
+        """Do nothing, since the log has all replies."""
 
     def _write_line(self, replies: Mapping[bytes, Said]) -> None:
         about = _logged_part(self.about)

@@ -1,6 +1,7 @@
 """Read pictures as a viewer shows them: upright, and with a palette or CMYK converted to RGB.
 
-A picture with transparent parts is refused, because its colours depend on the background.
+A picture with transparent parts is refused, because its colours depend on the background.  Only a
+network gets it, as from ``ImageFolder``.
 """
 
 import re
@@ -64,9 +65,15 @@ class NoPictureError(ValueError):
 
 
 def pixels_in(
-    path: Path | BytesIO, most_pixels: int = MOST_PIXELS, *, is_deep: bool = False
+    path: Path | BytesIO,
+    most_pixels: int = MOST_PIXELS,
+    *,
+    is_deep: bool = False,
+    is_rgb: bool = False,
 ) -> Inputs:
     """Read the pixels of a picture.  With ``is_deep``, 16 bits are kept in colour as in grey.
+
+    With ``is_rgb``, it is read as ``ImageFolder`` does: its first frame, in RGB without alpha.
 
     Raises:
         ValueError: the picture is damaged, too large or partly transparent, or the file has several
@@ -80,10 +87,11 @@ def pixels_in(
             with Image.open(path) as image:
                 if image.width * image.height > most_pixels:
                     raise Image.DecompressionBombError
-                if getattr(image, "n_frames", 1) > 1 and image.format not in _WITH_A_COVER:
+                has_frames = getattr(image, "n_frames", 1) > 1
+                if has_frames and image.format not in _WITH_A_COVER and not is_rgb:
                     raise ValueError("it holds several images; save the one that you mean")
                 if not (is_deep and _has_deep_colours(image)):
-                    return _pixels_of(image)
+                    return _pixels_of(image, is_rgb=is_rgb)
                 high = _pixels_of(image).astype(np.uint16)
             with Image.open(path) as image:
                 return np.asarray(high << 8 | _low_bytes(image).astype(np.uint16), np.uint16)
@@ -146,11 +154,13 @@ def with_pixels(inputs: object) -> object:
     return [_pixels_of(one) if isinstance(one, pillow.Image) else one for one in listed]
 
 
-def _pixels_of(image: "Picture") -> Inputs:
+def _pixels_of(image: "Picture", *, is_rgb: bool = False) -> Inputs:
     """Return the pixels of a picture, with the same data type for every version of Pillow."""
     from PIL import ImageOps
 
-    pixels = np.asarray(_as_seen(ImageOps.exif_transpose(image)))
+    upright = ImageOps.exif_transpose(image)
+    has_8_bits = not image.mode.startswith(("I", "F"))  # Converting would clip the others.
+    pixels = np.asarray(upright.convert("RGB") if is_rgb and has_8_bits else _as_seen(upright))
     if pixels.dtype == np.int32 and image.format in _OF_16_BITS:
         return pixels.astype(np.uint16)
     return pixels.astype(pixels.dtype.newbyteorder("="), copy=False)

@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, NamedTuple, Self
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.arguments import spell_either
 from poqi_ensembles.models.images.pictures import picture_of
 from poqi_ensembles.models.model import GivenPreparation, ModelLoadError
 from poqi_runner.arrays import AnyArray
@@ -37,9 +38,6 @@ _WHITE = 65_535
 
 _LUMA = (0.299, 0.587, 0.114)
 """Shares of red, green and blue in grey, as Pillow has them for 8 bits."""
-
-_OWN = "'s own"
-"""What follows the name of a library in the description of its transform."""
 
 EIGHT_BITS = "it gets only the upper 8 bits of 16-bit images"
 
@@ -119,24 +117,35 @@ class Preparation(NamedTuple):
             picture = picture.resize((width, height), Resampling[self.interpolation.upper()])
         if self.crop:
             height, width = self.crop[0], self.crop[-1]
-            left, top = round((picture.width - width) / 2), round((picture.height - height) / 2)
+            # torchvision rounds a margin that it cuts off, but not one that it adds.
+            margins = (picture.width - width) / 2, (picture.height - height) / 2
+            left, top = (round(margin) if margin > 0 else int(margin) for margin in margins)
             picture = picture.crop((left, top, left + width, top + height))
         return picture
 
 
-def is_published(description: str) -> bool:
-    """Return whether a stored :meth:`ImagePreparer.description` names a library's own transform."""
-    return _OWN in description
+def ask_for_steps(paper_steps: str = "") -> str:
+    """Say what a network needs whose weights come without steps; see :class:`.Job`."""
+    form = spell_either(
+        command="--prepare resize=SIDE crop=SIDE scale=255 mean=R,G,B std=R,G,B",
+        call="prepare={'resize': SIDE, 'crop': SIDE, 'scale': 255, 'mean': (R, G, B), "
+        "'std': (R, G, B)}",
+    )
+    paper = f".  Those of poqi paper outputs are --prepare {paper_steps}" if paper_steps else ""
+    return (
+        "its weights do not say how to prepare images, and a guess can cost much accuracy; fill in "
+        f"the steps of its training, and leave out those that it had not: {form}.  For one model, "
+        f"write them after its name, as in ?scale=255&mean=0.5{paper}"
+    )
 
 
 class UsualSteps(NamedTuple):
-    """How a network gets its images unless the user changes that.
+    """The steps that come with a network's weights, if it has a ``transform``.
 
     Attributes:
         steps: the steps, which describe the ``transform`` and are the base for the user's changes.
         transform: the library's own transform for published weights; None if there is none.
         own_resize: how the transform resizes, if ``steps`` cannot say that.
-        doubt: why these steps may be the wrong ones; "" if nothing speaks against them.
         has_published_weights: True if PoQI has itself loaded the weights that these steps are for.
     """
 
@@ -144,7 +153,6 @@ class UsualSteps(NamedTuple):
     transform: Callable[[object], object] | None = None
     library: str = ""
     own_resize: str = ""
-    doubt: str = ""
     has_published_weights: bool = False
 
 
@@ -164,7 +172,8 @@ class ImagePreparer:
         self._changes = {*shared, *own}
         self._steps = usual.steps.changed(shared).changed(own)
         self._function = for_all if callable(for_all) and not own else None
-        self._done: set[str] = set()
+        self.done: set[str] = set()
+        """How the inputs so far were prepared."""
         self._warnings: set[str] = set()
         if usual.own_resize and self._changes and "resize" not in self._changes:
             raise ModelLoadError(
@@ -181,11 +190,22 @@ class ImagePreparer:
         """True if the user has said anything about the preparation."""
         return bool(self._changes or self._function)
 
+    @property
+    def lacks_steps(self) -> bool:
+        """True if neither the user nor the weights say how to prepare images."""
+        return self._usual.transform is None and not self.is_changed
+
     def __call__(self, pixels: AnyArray, *, is_grey: bool) -> object:
-        """Prepare what :func:`image_in` gives; return an array or a tensor, with colours first."""
+        """Prepare what :func:`image_in` gives; return an array or a tensor, with colours first.
+
+        Raises:
+            ModelLoadError: the steps are unknown.
+        """
+        if self.lacks_steps:
+            raise ModelLoadError(ask_for_steps())
         how, prepared = self._prepared(pixels, is_grey=is_grey)
         depth = "16-bit " if pixels.dtype == np.uint16 else ""
-        self._done.add(f"{depth}{'grey' if is_grey else 'RGB'} images: {how}")
+        self.done.add(f"{depth}{'grey' if is_grey else 'RGB'} images: {how}")
         return prepared
 
     def _prepared(self, pixels: AnyArray, *, is_grey: bool) -> tuple[str, object]:
@@ -196,13 +216,11 @@ class ImagePreparer:
             return "your function", self._function(_eight_bits(pixels, is_grey=is_grey))
         usual = self._usual
         steps = self._steps._replace(scale=self._steps.scale or _white_in(pixels))
-        if usual.doubt and not self._changes:
-            self._warnings.add(usual.doubt)
         if not (usual.has_published_weights or "resize" in self._changes) and steps.doubles(pixels):
             self._warnings.add(self._warn_of_enlarging())
         if usual.transform is None or self._changes or (is_grey and steps.mean[1:]):
             return str(steps), steps(pixels, is_grey=is_grey)
-        how = " ".join(filter(None, (str(steps), usual.own_resize, f"({usual.library}{_OWN})")))
+        how = " ".join(filter(None, (str(steps), usual.own_resize, f"({usual.library}'s own)")))
         if is_deep:
             import torch
 
@@ -225,12 +243,12 @@ class ImagePreparer:
 
     def note(self, done: str, warning: str = "") -> None:
         """Remember what was done to an input that has not come through here."""
-        self._done.add(done)
+        self.done.add(done)
         self._warnings.update(filter(None, [warning]))
 
     def description(self) -> str:
         """Say how the inputs so far were prepared."""
-        return "; ".join(sorted(self._done))
+        return "; ".join(sorted(self.done))
 
     def warnings(self) -> list[str]:
         """Say what the user may not expect."""

@@ -199,10 +199,10 @@ class InputSet(Mapping[str, str | bytes]):
 
     @property
     def has_byte_images(self) -> bool:
-        """True if the user has given images as arrays or tensors of ``uint8``."""
-        if self.has_pillow_images or self.fields == () or (self.loop and not self.has_tensors):
+        """True if a torch loop passes images as tensors of ``uint8``."""
+        if self.fields == () or not self.has_tensors:
             return False
-        first = self.arguments_of(0)[0] if self.has_tensors else self.cells[0]
+        first = self.arguments_of(0)[0]
         values = first.values() if isinstance(first, Mapping) else [first]
         images = (image_in(self._pick_one_input(value)) for value in values)
         return any(image is not None and image.dtype == np.uint8 for image in images)
@@ -229,8 +229,14 @@ class InputSet(Mapping[str, str | bytes]):
             return cell.suffix.lower() != TEXT_ENDING
         return isinstance(cell, bytes) or image_in(cell) is not None
 
-    def value(self, position: int, *, is_deep: bool = False) -> object:
-        """Return an input as a model gets it; with ``is_deep``, a picture keeps 16-bit colours.
+    @property
+    def has_pictures(self) -> bool:
+        """True if the inputs are images that Pillow has read, and no bare pixels."""
+        is_read = self.has_pillow_images or self.loop or isinstance(self.cells[0], Path | bytes)
+        return bool(is_read) and self.has_images and not self.has_tensors
+
+    def value(self, position: int, *, is_deep: bool = False, is_rgb: bool = False) -> object:
+        """Return an input as a model gets it; the options are those of :func:`.pixels_in`.
 
         Raises:
             DataError: its file cannot be read.
@@ -238,13 +244,13 @@ class InputSet(Mapping[str, str | bytes]):
         cell = self.cells[position]
         if isinstance(cell, bytes):
             with naming_file(Path(self.names[position])):
-                return pixels_in(BytesIO(cell), is_deep=is_deep)
+                return pixels_in(BytesIO(cell), is_deep=is_deep, is_rgb=is_rgb)
         if not isinstance(cell, Path):
             return cell
         with naming_file(cell):
             if cell.suffix.lower() == TEXT_ENDING:
                 return "\n".join(lines_of(cell))
-            return pixels_in(cell, is_deep=is_deep)
+            return pixels_in(cell, is_deep=is_deep, is_rgb=is_rgb)
 
     @cached_property
     def hashes(self) -> list[bytes]:

@@ -2,6 +2,7 @@
 
 import hashlib
 import json
+import re
 from collections.abc import Callable, Iterator, Mapping, Sequence, Sized
 from contextlib import contextmanager
 from pathlib import Path
@@ -37,12 +38,17 @@ _ADVICE = {
 }
 """Exception of the hub's library -> what it means for the user."""
 
-Encoder = Callable[[InputBatch], Mapping[str, object]]
-"""Function from pictures or texts to the tensors that a network takes."""
+_SHIFTED = re.compile(r"roberta|camembert|mpnet|longformer|data2vec|ibert|luke|xmod|esm|markuplm")
+"""Pattern for the types of models that keep two positions for themselves."""
+
+Encoded = Mapping[str, AnyArray]
+"""The tensors that a network takes, for one input or a batch."""
 
 
 class _Preprocessor(Protocol):
     """Tokenizer or image processor of transformers."""
+
+    model_max_length: int
 
     def __call__(self, inputs: object, /, **options: object) -> Mapping[str, object]: ...
 
@@ -164,26 +170,28 @@ class HubModel(NamedTuple):
                 f"hf:{self.name} lacks the weights {listed(missing)}, so it would answer at random"
             )
         network.to(device)
-        if self.chooses_among(classes := options.classes):
+        texts = None if takes_pictures else TextEncoder(preprocessor, self.configuration)
+        steps = texts.description if texts else str
+        if texts and self.chooses_among(classes := options.classes):
+            # The pipeline looks for the entailment here, which is often stale or missing.
+            network.config.label2id = {name: at for at, name in network.config.id2label.items()}
             pipeline = transformers.pipeline(
                 "zero-shot-classification", network, tokenizer=preprocessor, device=device
             )
 
-            def choose(texts: InputBatch) -> object:
-                said = pipeline(texts_in(texts), [*classes])
+            def choose(inputs: InputBatch) -> object:
+                texts(inputs)  # It notes whether the pipeline will cut one.
+                said = pipeline(texts_in(inputs), [*classes])
                 scores = [dict(zip(one["labels"], one["scores"], strict=True)) for one in said]
                 return np.array([[one[name] for name in classes] for one in scores])
 
-            return LoadedModel(choose, tuple(classes), kind="classes")
-        if takes_pictures:
-            encode = picture_encoder(preprocessor, "pt")
-        else:
-            encode = text_encoder(preprocessor, "pt", self.configuration)
-        kind = kind_in(self.configuration)
+            return LoadedModel(choose, tuple(classes), kind="classes", preparation=steps)
+        encode, kind = texts or picture_encoder(preprocessor), kind_in(self.configuration)
+        # A decoder finds the end of a text by this token, and without it refuses any batch.
+        is_single = bool(texts) and getattr(network.config, "pad_token_id", None) is None
 
-        # A pipeline would sort the scores, and call them by names that need not differ.
-        def classify(inputs: InputBatch) -> object:
-            tensors = {name: torch.as_tensor(one) for name, one in encode(inputs).items()}
+        def run(batch: Encoded) -> AnyArray:
+            tensors = {name: torch.as_tensor(one) for name, one in batch.items()}
             with torch.inference_mode():
                 logits = network(
                     **{
@@ -191,10 +199,14 @@ class HubModel(NamedTuple):
                         for name, one in tensors.items()
                     }
                 ).logits
-            return through_head(logits.float().cpu().numpy(), kind)
+            return np.asarray(logits.float().cpu())
+
+        # A pipeline would sort the scores, and call them by names that need not differ.
+        def classify(inputs: InputBatch) -> object:
+            return through_head(by_shape(encode(inputs), run, is_single=is_single), kind)
 
         names = classes_in({"id2label": network.config.id2label})
-        return LoadedModel(classify, names, takes_pictures, kind)
+        return LoadedModel(classify, names, takes_pictures, kind, steps)
 
 
 def _refusal(model: str, error: Exception) -> str:
@@ -272,27 +284,55 @@ def classes_in(configuration: Mapping[str, object]) -> tuple[str, ...]:
     return distinct_classes(given[key] for key in sorted(given, key=int)) if len(given) > 1 else ()
 
 
-def picture_encoder(processor: _Preprocessor, tensors: str) -> Encoder:
-    """Return a function that prepares pictures; ``tensors`` is ``pt`` for torch, or ``np``."""
-    return lambda inputs: processor([*map(picture_of, inputs)], return_tensors=tensors)
+def by_shape(
+    inputs: Sequence[Encoded], run: Callable[[Encoded], AnyArray], *, is_single: bool = False
+) -> AnyArray:
+    """Run a network on a batch for each shape, since padding can change an answer."""
+    batches: dict[object, list[int]] = {}
+    for position, tensors in enumerate(inputs):
+        shape = position if is_single else tuple(one.shape for one in tensors.values())
+        batches.setdefault(shape, []).append(position)
+    rows: dict[int, AnyArray] = {}
+    for positions in batches.values():
+        batch = {name: np.stack([inputs[at][name] for at in positions]) for name in inputs[0]}
+        rows.update(zip(positions, run(batch), strict=True))
+    return np.stack([rows[position] for position in range(len(inputs))])
 
 
-def text_encoder(
-    tokenizer: _Preprocessor, tensors: str, configuration: Mapping[str, object]
-) -> Encoder:
-    """Return a function that splits texts into tokens, and cuts off what is too long."""
-    longest = getattr(tokenizer, "model_max_length", 0)
-    positions = configuration.get("max_position_embeddings")
-    if isinstance(positions, int) and longest > positions:
-        longest = positions - 2  # RoBERTa keeps two positions for itself.
-    pads = getattr(tokenizer, "pad_token", None) is not None
-    return lambda inputs: tokenizer(
-        texts_in(inputs),
-        padding=pads,
-        truncation=True,
-        max_length=longest if longest < 1 << 30 else None,
-        return_tensors=tensors,
-    )
+def picture_encoder(processor: _Preprocessor) -> Callable[[InputBatch], list[Encoded]]:
+    """Return a function that prepares each picture by itself, as a pipeline does."""
+
+    def encode(pixels: object) -> Encoded:
+        tensors = processor(picture_of(pixels), return_tensors="pt")
+        return {name: np.asarray(one)[0] for name, one in tensors.items()}
+
+    return lambda inputs: [*map(encode, inputs)]
+
+
+class TextEncoder:
+    """Function that splits each text into tokens, and cuts off what is too long."""
+
+    def __init__(self, tokenizer: _Preprocessor, configuration: Mapping[str, object]) -> None:
+        """Limit the ``tokenizer`` to the network's positions, also for a pipeline."""
+        self._tokenizer, self._has_cut = tokenizer, False
+        positions = configuration.get("max_position_embeddings", configuration.get("n_positions"))
+        if isinstance(positions, int) and positions > 0:
+            positions -= 2 * bool(_SHIFTED.search(str(configuration.get("model_type"))))
+            tokenizer.model_max_length = min(tokenizer.model_max_length, positions)
+
+    def __call__(self, inputs: InputBatch) -> list[Encoded]:
+        """Return the tensors of each text, without padding."""
+        tokens = self._tokenizer(texts_in(inputs), padding=False, truncation=True)
+        columns = cast("Mapping[str, list[list[int]]]", tokens)
+        self._has_cut |= self._tokenizer.model_max_length in map(len, columns["input_ids"])
+        return [
+            {name: np.array(rows[at], np.int64) for name, rows in columns.items()}
+            for at in range(len(inputs))
+        ]
+
+    def description(self) -> str:
+        """Say whether texts were cut, which a pipeline for classes does only on request."""
+        return f"texts: cut to {self._tokenizer.model_max_length:,} tokens" if self._has_cut else ""
 
 
 def texts_in(inputs: InputBatch) -> list[str]:

@@ -1,8 +1,8 @@
 """Models in ONNX files.
 
-A file gets its inputs as they are, like a server, unless the user says how to prepare images.  If
-it was exported from Hugging Face and has its configuration beside it, that says how to prepare
-pictures or texts, and names the classes.
+A file gets its inputs as they are, like a server; for images, the user must say how to prepare
+them.  If it was exported from Hugging Face and has its configuration beside it, that says how to
+prepare pictures or texts, and names the classes.
 """
 
 import mmap
@@ -35,11 +35,12 @@ from poqi_ensembles.models.inputs.tensors import (
 from poqi_ensembles.models.model import InputBatch, Inputs, LoadedModel, ModelLoadError, RunOptions
 from poqi_ensembles.models.names import ModelAddress
 from poqi_ensembles.models.networks.hub import (
+    TextEncoder,
+    by_shape,
     classes_in,
     configuration_in,
     kind_in,
     picture_encoder,
-    text_encoder,
     through_head,
     tokenizer_of,
 )
@@ -146,7 +147,7 @@ def _provider_for(device: str) -> tuple[str, dict[str, str]]:
 
 def load_onnx(address: ModelAddress, options: RunOptions) -> LoadedModel:
     """Load an ONNX file."""
-    network, folder = _OnnxModel(address, options.device), _export_folder(Path(address.place))
+    network, folder = _OnnxModel(address, options.device), export_folder(Path(address.place))
     names = {one.name for one in network.inputs}
     if folder is None or names.isdisjoint({"pixel_values", "input_ids"}):
         return _without_configuration(network, address, options)
@@ -156,19 +157,20 @@ def load_onnx(address: ModelAddress, options: RunOptions) -> LoadedModel:
     configuration, takes_pictures = configuration_in(folder), "pixel_values" in names
     if takes_pictures:
         processor = transformers.AutoImageProcessor.from_pretrained(folder, trust_remote_code=False)
-        encode = picture_encoder(processor, "pt")
-    else:
-        encode = text_encoder(tokenizer_of(folder), "np", configuration)
-    kind = kind_in(configuration)
+    texts = None if takes_pictures else TextEncoder(tokenizer_of(folder), configuration)
+    encode, kind = texts or picture_encoder(processor), kind_in(configuration)
+
+    def run(batch: Mapping[str, AnyArray]) -> AnyArray:
+        feed = [(cast("Inputs", batch[one.name]), one) for one in network.inputs]
+        return np.asarray(network.answer(feed))
 
     def classify(inputs: InputBatch) -> object:
-        encoded = encode(inputs)
-        feed = [(np.asarray(encoded[one.name]), one) for one in network.inputs]
-        logits = np.asarray(network.answer(feed))
+        logits = by_shape(encode(inputs), run)
         is_plain = kind == "classes" and logits.shape[1:] != (1,)
         return logits if is_plain else through_head(logits, kind)
 
-    return LoadedModel(classify, classes_in(configuration), takes_pictures, kind)
+    steps = texts.description if texts else str
+    return LoadedModel(classify, classes_in(configuration), takes_pictures, kind, steps)
 
 
 def companions_of(file: Path) -> list[Path]:
@@ -182,7 +184,7 @@ def companions_of(file: Path) -> list[Path]:
         for end, length in [(entry.end(), entry[1]) for entry in _LOCATION.finditer(data)]:
             size = length[0] % 128 + 128 * sum(length[1:])
             companions.add(file.parent / os.fsdecode(data[end : end + size]))
-    folder = _export_folder(file) or file.parent
+    folder = export_folder(file) or file.parent
     texts = [
         path for pattern in ("*token*", "*vocab*", "merges.txt") for path in folder.glob(pattern)
     ]
@@ -190,11 +192,11 @@ def companions_of(file: Path) -> list[Path]:
     return [
         *companions,
         *about,
-        *([folder / "config.json", *texts] if _export_folder(file) else ()),
+        *([folder / "config.json", *texts] if export_folder(file) else ()),
     ]
 
 
-def _export_folder(file: Path) -> Path | None:
+def export_folder(file: Path) -> Path | None:
     """Return the folder that says how to prepare a model's inputs; None if there is none."""
     folders = [file.parent, *([file.parent.parent] if file.parent.name == "onnx" else [])]
     return next(
@@ -221,6 +223,8 @@ def _without_configuration(
         return answer
 
     def prepared(inputs: InputBatch) -> object:
+        if image_in(inputs[0]) is None:
+            return as_they_are(inputs)
         found = [*map(image_in, inputs)]
         pictures = [pixels for pixels in found if pixels is not None]
         if len(pictures) < len(found):
@@ -234,12 +238,14 @@ def _without_configuration(
         return answers[0] if len(answers) == 1 else [row for part in answers for row in part]
 
     return LoadedModel(
-        prepared if images.is_changed else as_they_are,
+        prepared,
         features=features_of(network.inputs, address),
         resizes=images.is_changed,
         preparation=images.description,
         is_deep=images.is_changed,
         warnings=images.warnings,
+        lacks_steps=images.lacks_steps,
+        on_own_pixels=as_they_are if images.lacks_steps else None,
     )
 
 

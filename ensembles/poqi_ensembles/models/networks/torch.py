@@ -26,6 +26,7 @@ from poqi_ensembles.models.model import (
     RunOptions,
     TableRow,
     distinct_classes,
+    is_out_of_memory,
 )
 from poqi_ensembles.models.names import ModelAddress
 from poqi_ensembles.models.networks.checkpoints import Weights, without_wrappers
@@ -81,8 +82,8 @@ def load_torchvision(model: str, options: RunOptions) -> LoadedModel:
     published = models.get_model_weights(name).__members__
     weights = published.get(chosen or "DEFAULT", published["DEFAULT"])
     classes: tuple[str, ...] = ()
-    is_published = not chosen or chosen in published
-    if is_published:
+    usual = UsualSteps()  # A file of the user's does not say how it was trained.
+    if not chosen or chosen in published:
         try:
             trained = TrainedNetwork(models.get_model(name, weights=weights, progress=False))
         except OSError as error:
@@ -91,6 +92,7 @@ def load_torchvision(model: str, options: RunOptions) -> LoadedModel:
                 f"{Path(torch.hub.get_dir(), 'checkpoints')}"
             ) from None
         classes = distinct_classes(weights.meta["categories"])
+        usual = of_torchvision(weights.transforms())
     elif not Path(chosen).is_file():
         raise ModelLoadError(
             f"there is no file {chosen}; the published weights of {name} are {listed([*published])}"
@@ -102,7 +104,6 @@ def load_torchvision(model: str, options: RunOptions) -> LoadedModel:
         )
     else:
         trained = _load_architecture(name, chosen)
-    usual = of_torchvision(weights.transforms())._replace(has_published_weights=is_published)
     loaded = model_of_trained(trained, address, options, usual)
 
     def probabilities(said: object) -> object:
@@ -182,14 +183,13 @@ def model_of_network(
     if torch.zeros(0, device=device).device != first.device:
         network = deepcopy(network).to(device)
     images = ImagePreparer(usual or usual_steps_of(network), options.prepare, address.options)
-    colours = _colours_of(network)
+    colours = _Colours(images)
     batch_size = _fixed_batch_size(network)
 
     def prepared(value: object) -> object:
         pixels = image_in(value)
         if pixels is not None:
-            is_grey = colours == 1 if colours else pixels.shape[2:] < (3,)
-            return torch.as_tensor(images(pixels, is_grey=is_grey))
+            return torch.as_tensor(colours.prepare(pixels))
         images.note("inputs: as they are")
         array = _numbers_in(value)
         return value if array is None else torch.tensor(array)
@@ -231,12 +231,14 @@ def model_of_network(
         return rows.astype(np.float32) if is_single else rows
 
     return LoadedModel(
-        classify,
+        lambda inputs: colours.tried(lambda: classify(inputs)),
         features=Features(parameters=ForwardSignature(network.forward).parameters),
         on_tensors=as_loop,
         forward=network.forward,
         prepare_image=prepare_image,
         has_own_steps=images.is_changed,
+        lacks_steps=images.lacks_steps,
+        with_colours=colours.tried,
         resizes=True,
         preparation=images.description,
         is_deep=True,
@@ -251,22 +253,55 @@ def _evaluating(network: "Module") -> Iterator[None]:
     try:
         # An exported program refuses this, and keeps the mode in which it was exported.
         with suppress(NotImplementedError):
-            network.eval()
+            if any(was_training for _, was_training in modes):
+                network.eval()
         yield
     finally:
+        # A layer can do more in train() than set its flag.  Each comes before its own layers.
         for layer, was_training in modes:
-            layer.training = was_training
+            if layer.training != was_training:
+                layer.train(was_training)
 
 
-def _colours_of(network: "Module") -> int:
-    """Return the number of channels that the first convolution takes; 0 if there is none."""
-    import torch
+class _Colours:
+    """Gives a network each image grey or in colour as it is, unless it takes only the other.
 
-    for layer in network.modules():
-        if isinstance(layer, torch.nn.Conv2d):
-            return int(layer.in_channels)
-    # A scripted or exported network has only the weights of its layers.
-    return next((one.shape[1] for one in network.parameters() if one.ndim == 4), 0)
+    Only a call shows that, since a network can define its layers in any order.
+    """
+
+    def __init__(self, images: ImagePreparer) -> None:
+        self._images = images
+        self._known: dict[bool, bool] = {}
+        """Whether an image is grey -> whether the network has taken it grey."""
+        self._guessed: dict[bool, bool] = {}
+
+    def prepare(self, pixels: AnyArray) -> object:
+        """Prepare an image for the present call."""
+        own = pixels.shape[2:] < (3,)
+        is_grey = self._known[own] if own in self._known else self._guessed.setdefault(own, own)
+        return self._images(pixels, is_grey=is_grey)
+
+    def tried(self, call: Callable[[], object]) -> object:
+        """Make a call; if it fails on a new kind of image, repeat it with the other colours."""
+        self._guessed = {}
+        try:
+            return self._settled(call)
+        except Exception as error:
+            for own in [] if is_out_of_memory(error) else [*self._guessed]:
+                self._guessed = {own: not own}
+                with suppress(Exception):
+                    return self._settled(call)
+            raise
+
+    def _settled(self, call: Callable[[], object]) -> object:
+        done = {*self._images.done}
+        try:
+            said = call()
+        except Exception:
+            self._images.done = done
+            raise
+        self._known |= self._guessed
+        return said
 
 
 def _fixed_batch_size(network: "Module") -> int:
@@ -307,7 +342,8 @@ def _by_shape(
         batch = torch.stack([tensors[position] for position in positions])
         said = run(batch.to(device, dtype if batch.is_floating_point() else None))
         rows = np.asarray(without_tensors(said))
-        if len(positions) == 1 and rows.shape[:1] != (1,):  # squeeze() drops the axis of the batch.
+        # squeeze() drops the axis of the batch.
+        if len(positions) == 1 and rows.shape[:1] != (1,) and rows.ndim != 2:
             rows = rows[None]
         is_single = rows.dtype.kind == "f" and dtype != torch.float64
         answers.update(zip(positions, rows.astype(np.float32) if is_single else rows, strict=True))

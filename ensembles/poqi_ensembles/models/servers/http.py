@@ -7,7 +7,7 @@ import os
 import re
 from base64 import b64encode
 from collections.abc import Iterable, Mapping
-from contextlib import suppress
+from contextlib import closing, suppress
 from contextvars import ContextVar
 from functools import cache
 from itertools import count
@@ -151,7 +151,9 @@ def exchange(
     def send(_: None) -> HttpReply:
         method = "GET" if body is None else "POST"
         request = httpx2.Request(method, url, content=body, headers=sent)
-        return asyncio.run(_in_time(request, body_for_others, deadline))
+        # asyncio.run would wait beyond the deadline for a name server.
+        with closing(asyncio.new_event_loop()) as loop:
+            return loop.run_until_complete(_in_time(request, body_for_others, deadline))
 
     def attempt() -> HttpReply:
         problem: ValueError
@@ -159,14 +161,14 @@ def exchange(
         deadline.pause.wait(deadline)
         try:
             # The caller's thread may already run an event loop, as in a notebook.
-            (reply,) = in_threads(send, [None], deadline=deadline)
+            (reply,) = in_threads(send, [None])
             if expects_json and _breaks_off(reply):
                 raise httpx2.ReadError("its reply breaks off")
         except TimeoutError:
             raise LateError(f"{public} does not answer in time") from None
-        except (OSError, httpx2.HTTPError, httpx2.InvalidURL) as error:
+        except (OSError, httpx2.HTTPError, httpx2.InvalidURL, ImportError) as error:
             # A closed connection may be temporary too: Docker opens a container's port before
-            # the server listens.
+            # the server listens.  A SOCKS proxy needs a further package.
             cause = _first_cause(error)
             is_absent = isinstance(cause, ConnectionRefusedError | gaierror)
             kind = NoServerError if is_absent else UnansweredError

@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
 from math import ceil
-from queue import Empty, SimpleQueue
+from queue import SimpleQueue
 from threading import Lock, Thread
 from time import monotonic, sleep
 from typing import TypeVar
@@ -187,17 +187,13 @@ class Pacer:
 
 
 def in_threads(
-    call: Callable[[_Item], _Returned],
-    items: Sequence[_Item],
-    at_once: int = AT_ONCE,
-    deadline: Deadline | None = None,
+    call: Callable[[_Item], _Returned], items: Sequence[_Item], at_once: int = AT_ONCE
 ) -> list[_Returned]:
     """Call a function for each item, several at once.
 
     Unlike with an executor, neither Ctrl-C nor the end of the program waits for a slow server.
 
     Raises:
-        TimeoutError: the deadline has passed.
         Exception: the first that a call has raised; no further call begins.
     """
     waiting = [*enumerate(items)][::-1]
@@ -217,25 +213,10 @@ def in_threads(
         for _ in items[:at_once]:
             Thread(target=work, daemon=True).start()
         while len(results) < len(items):
-            result = _next_in(done, deadline)
+            result = done.get()
             if isinstance(result, BaseException):
                 raise result
             results[result[0]] = result[1]
     finally:
         waiting.clear()
     return [results[position] for position in range(len(items))]
-
-
-def _next_in(queue: "SimpleQueue[_Item]", deadline: Deadline | None) -> _Item:
-    """Wait for the next item.
-
-    Raises:
-        TimeoutError: the deadline has passed.
-    """
-    if deadline is None:
-        return queue.get()
-    while True:
-        with suppress(Empty):
-            return queue.get(timeout=max(deadline.left(), 0))
-        if deadline.left() <= 0:  # It may have moved in the meantime.
-            raise TimeoutError
