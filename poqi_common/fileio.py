@@ -3,6 +3,7 @@
 import errno
 import os
 import re
+import shutil
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -11,6 +12,7 @@ from typing import BinaryIO
 from uuid import uuid4
 
 from poqi_common.ownership import inherit_owner
+from poqi_common.temporary_folder import removed_at_any_end
 
 
 def cache_folder() -> Path:
@@ -75,7 +77,8 @@ def replacing(path: Path, *, private: bool = False) -> Iterator[BinaryIO]:
     """Open a file that replaces ``path`` when the ``with`` block ends without an exception.
 
     If ``path`` is a symbolic link, its target is replaced.  A device such as ``/dev/stdout`` is
-    written to directly.  If ``private`` is True, only the owner may read the file.
+    written to directly.  A replaced file keeps its mode, group and owner.  If ``private`` is True,
+    only the owner may read the file.
 
     Raises:
         OSError: the file cannot be written.  An existing file stays unchanged.
@@ -91,20 +94,48 @@ def replacing(path: Path, *, private: bool = False) -> Iterator[BinaryIO]:
             yield stream
         return
     target = path.resolve()
-    # A random name avoids collisions between processes that write the same file.
-    temporary = target.with_name(f".{uuid4().hex}.new")
-    mode = 0o600 if private else 0o666
-    try:
+    with removed_at_any_end(_name_temporary(target)) as temporary:
+        is_replaced = target.exists()
+        mode = 0o600 if private or is_replaced else 0o666
         with open(temporary, "xb", opener=lambda name, flags: os.open(name, flags, mode)) as file:
+            if is_replaced:
+                _copy_access(target, temporary, private=private)
             inherit_owner(temporary)
             yield file
             file.flush()
             flush_file(file.fileno())
         temporary.replace(target)
+    flush_folder(target.parent)
+
+
+@contextmanager
+def _name_temporary(target: Path) -> Iterator[Path]:
+    # A random name avoids collisions between processes that write the same file.
+    temporary = target.with_name(f".{uuid4().hex}.new")
+    try:
+        yield temporary
     finally:
         with suppress(OSError):
             temporary.unlink(missing_ok=True)
-    flush_folder(target.parent)
+
+
+def _copy_access(old: Path, new: Path, *, private: bool) -> None:
+    """Let those use the ``new`` file, which only its owner can so far, who can use the ``old`` one.
+
+    Whatever the file system or the user's rights do not allow leaves the new file more private.
+    """
+    with suppress(OSError):
+        found = old.stat()
+        if private:
+            new.chmod(found.st_mode & 0o700)
+            return
+        new.chmod(found.st_mode & 0o707)
+        if new.stat().st_gid != found.st_gid:
+            os.chown(new, -1, found.st_gid)
+        shutil.copystat(old, new)  # Unlike chmod, this also copies a list of further readers.
+        os.utime(new)
+        if new.stat().st_uid != found.st_uid:
+            os.chown(new, found.st_uid, -1)
 
 
 def write_file(path: Path, content: str | bytes, *, private: bool = False) -> None:

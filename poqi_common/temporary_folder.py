@@ -1,25 +1,41 @@
-"""A temporary folder that is also removed if the process is asked to end, as by SIGTERM."""
+"""A temporary folder or file that is also removed if the process is asked to end, as by SIGTERM."""
 
 import os
 import signal
 import threading
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from types import FrameType
+from typing import TypeVar
+
+_Made = TypeVar("_Made")
 
 
 class _EndRequested(BaseException):
     """It is no ``SystemExit``, which would be taken for a mistake in a user's function."""
 
 
+def temporary_folder(
+    prefix: str = "poqi-", parent: Path | None = None
+) -> AbstractContextManager[Path]:
+    """Give a ``with`` block a new folder in ``parent``, or in the system's temporary folder."""
+    return removed_at_any_end(_make_folder(prefix, parent))
+
+
 @contextmanager
-def temporary_folder(prefix: str = "poqi-", parent: Path | None = None) -> Iterator[Path]:
-    """Yield a new folder in ``parent``, or in the system's temporary folder.
+def _make_folder(prefix: str, parent: Path | None) -> Iterator[Path]:
+    with TemporaryDirectory(prefix=prefix, dir=parent) as folder:
+        yield Path(folder)
+
+
+@contextmanager
+def removed_at_any_end(temporary: AbstractContextManager[_Made]) -> Iterator[_Made]:
+    """Enter ``temporary``, which makes a file or folder and removes it when it is left.
 
     SIGTERM and SIGHUP still end the process, but only after the block has been left by an
-    exception, which ends its subprocesses, and the folder is gone.
+    exception, which ends its subprocesses, and the file or folder is gone.
     """
     received: list[int] = []
     is_in_use, process = False, os.getpid()
@@ -35,11 +51,11 @@ def temporary_folder(prefix: str = "poqi-", parent: Path | None = None) -> Itera
     for number in fatal:
         signal.signal(number, leave)
     try:
-        with TemporaryDirectory(prefix=prefix, dir=parent) as folder:
+        with temporary as made:
             try:
                 is_in_use = True
                 if not received:
-                    yield Path(folder)
+                    yield made
             finally:
                 is_in_use = False
     finally:
