@@ -194,8 +194,8 @@ class Pages:
             *choices,
             f"</section></div><aside><h2>After {counted(position.length, 'step')}</h2>",
             *(violations or ["<p>Nothing is violated so far.</p>"]),
-            f"<p>{_link('/walk.itf.json?' + _query(chosen), 'Save as a trace file')}, or ",
-            f"{_link('/?walk=0', 'start again')}</p>",
+            f"<p>{_link('walk.itf.json?' + _query(chosen), 'Save as a trace file')}, or ",
+            f"{_link('?walk=0', 'start again')}</p>",
             *picture.cards,
             "</aside></main>",
         ]
@@ -207,8 +207,11 @@ def _query(chosen: Choices) -> str:
 
 
 def _address(chosen: Choices, step: int) -> str:
-    """Return the URL of the page for the run ``chosen``, scrolled to step ``step``."""
-    return f"/?{_query(chosen)}#step-{step}"
+    """Return the URL of the page for the run ``chosen``, scrolled to step ``step``.
+
+    Like all links it is relative, and so keeps the secret of the address.
+    """
+    return f"?{_query(chosen)}#step-{step}"
 
 
 def _link(to: str, html: str) -> str:
@@ -224,7 +227,7 @@ def _list_of_steps(
     so far, or -1 if it has not begun.
     """
     yield (
-        f'<form action="/#step-{steps}">'
+        f'<form action="./#step-{steps}">'
         f'<input type="hidden" name="walk" value="{".".join(map(str, chosen))}">'
         f'<input type="search" name="only" value="{escape(search)}" aria-label="only those with">'
         ' <button>Filter</button></form><div class="choices">'

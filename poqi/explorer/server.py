@@ -1,13 +1,16 @@
 """Web server of ``poqi explore``: its port, and who can open the pages.
 
-The server accepts only local connections, and only requests whose ``Host`` header is its own
-address.  Without the second check, a web site could read the pages by DNS rebinding.
+The server accepts only local connections.  Every account of the machine can make one, so each path
+must begin with a secret that only the printed address has.  A cookie would not do: browsers send it
+to all ports of a host.  The ``Host`` header must be the server's own address, against DNS
+rebinding.
 """
 
+import secrets
 import sys
 from http import HTTPStatus
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
-from urllib.parse import parse_qs, urlsplit
+from urllib.parse import parse_qs
 
 from poqi.explorer.pages import Pages
 from poqi_common.errors import CommandError
@@ -31,6 +34,7 @@ class ExplorerServer(ThreadingHTTPServer):
             CommandError: the port is in use, or is not allowed.
         """
         self.pages = pages
+        self.secret = secrets.token_hex(24)
         try:
             super().__init__((ADDRESS, port), _Handler)
         except (OSError, OverflowError) as error:
@@ -41,9 +45,10 @@ class ExplorerServer(ThreadingHTTPServer):
 
     @property
     def url(self) -> str:
-        """URL of the first page."""
+        """URL of the first page, with the secret."""
         steps = self.pages.first_steps
-        return f"http://{ADDRESS}:{self.server_port}/{f'#step-{steps}' if steps else ''}"
+        place = f"#step-{steps}" if steps else ""
+        return f"http://{ADDRESS}:{self.server_port}/{self.secret}/{place}"
 
     def handle_error(self, request: object, client_address: object) -> None:
         """Report an error, unless it is only a dropped or timed-out connection."""
@@ -59,19 +64,23 @@ class _Handler(BaseHTTPRequestHandler):
     def do_GET(self) -> None:
         """Answer a request with a page, or with a trace file."""
         port = self.server.server_port
-        if self.headers.get_all("Host") not in ([f"{ADDRESS}:{port}"], [f"localhost:{port}"]):
-            self._send(HTTPStatus.FORBIDDEN, "text/plain", f"this server is {self.server.url}")
+        path, _, query = self.path.partition("?")
+        folder, _, name = path.rpartition("/")
+        has_secret = secrets.compare_digest(folder.encode(), f"/{self.server.secret}".encode())
+        hosts = [f"{ADDRESS}:{port}"], [f"localhost:{port}"]
+        if not has_secret or self.headers.get_all("Host") not in hosts:
+            advice = "open the whole address that poqi explore has printed"
+            self._send(HTTPStatus.FORBIDDEN, "text/plain", advice)
             return
-        asked = urlsplit(self.path)
-        fields = parse_qs(asked.query)
+        fields = parse_qs(query)
         pages = self.server.pages
         try:
             text = fields.get("walk", [str(pages.first_steps)])[0]
             chosen = tuple(int(number) for number in text.split("."))
-            if asked.path == "/":
+            if not name:
                 shown = pages.html(chosen, fields.get("only", [""])[0])
                 self._send(HTTPStatus.OK, "text/html", shown)
-            elif asked.path == "/walk.itf.json":
+            elif name == "walk.itf.json":
                 self._send(HTTPStatus.OK, "application/json", pages.file(chosen))
             else:
                 self._send(HTTPStatus.NOT_FOUND, "text/plain", "there is nothing here")

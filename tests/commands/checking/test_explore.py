@@ -12,6 +12,8 @@ from dataclasses import replace
 from html import unescape
 from io import BytesIO
 from pathlib import Path
+from random import Random
+from urllib.parse import urljoin
 from urllib.request import urlopen
 
 import pytest
@@ -138,13 +140,13 @@ def test_links_lead_on_and_back(server: Explorer) -> None:
     status, page = server.get("/")
     assert status == 200
     assert "After 11 steps" in page
-    assert 'href="/?walk=3#step-3"' in page
+    assert 'href="?walk=3#step-3"' in page
     assert "No step matches the filter" in server.get("/?walk=3&only=nonsense")[1]
     _, earlier = server.get("/?walk=3&only=CLASSIFIES")
-    (choice,) = re.findall(r'<li><a href="(/\?walk=3\.[^"#]*)', earlier)
+    (choice,) = re.findall(r'<li><a href="(\?walk=3\.[^"#]*)', earlier)
     _, further = server.get(unescape(choice))
     assert "After 4 steps" in further
-    assert 'href="/?walk=3#step-3"' in further
+    assert 'href="?walk=3#step-3"' in further
     assert f'href="{choice}#step-4"' in further
 
 
@@ -192,6 +194,25 @@ def test_requests_for_another_host_name_are_refused(server: Explorer, host: str)
     assert server.host == "127.0.0.1"
 
 
+def test_only_the_printed_address_is_answered(server: Explorer) -> None:
+    secret = server.url.split("/")[3]
+    random = Random(0)
+    wrong = ["", "/", f"/{secret[:-1]}", f"/{secret}0", f"/x/{secret}"]
+    wrong += [f"/{secret[:at]}x{secret[at + 1 :]}" for at in random.sample(range(len(secret)), 5)]
+    refused = [server.get("/", "evil.example")]
+    for folder in wrong:
+        refused += [server.get_exactly(f"{folder}/{page}") for page in ("", "walk.itf.json?walk=0")]
+    assert {status for status, _ in refused} == {403}
+    assert not any(secret in text for _, text in refused)
+    links = re.findall(r'(?:href|action)="([^"]*)"', server.get("/?walk=0")[1])
+    assert len(links) > 3
+    for link in links[:5]:
+        path = urljoin(server.url, link).partition("#")[0].partition(str(server.port))[2]
+        assert server.get_exactly(path)[0] == 200
+    with exploring("-n", "3", "-f", "0", "--predictions", "AAA") as other:
+        assert other.get_exactly(f"/{secret}/")[0] == 403
+
+
 @pytest.mark.parametrize(
     "data",
     [b"", b"GET\r\n\r\n", b"\x16\x03\x01\x02", b"GET /" + b"a" * 100_000, b"POST / HTTP/1.1\r\n"],
@@ -216,7 +237,7 @@ def test_the_command_says_where_it_serves_and_ends_with_ctrl_c() -> None:
     )
     assert process.stdout is not None
     line = process.stdout.readline()
-    served = re.fullmatch(r"exploring at (http://127\.0\.0\.1:\d+/)  \(Ctrl-C ends it\)\n", line)
+    served = re.fullmatch(r"exploring at (http://[\d.:]+/\w+/)  \(Ctrl-C ends it\)\n", line)
     assert served is not None
     with urlopen(served[1]) as response:
         assert response.status == 200

@@ -8,9 +8,11 @@ from http.client import HTTPConnection
 from queue import Queue
 from socketserver import TCPServer
 from threading import Thread
+from urllib.parse import urlsplit
 
 import pytest
 
+from poqi.explorer.server import ExplorerServer
 from poqi.main import main
 
 
@@ -22,12 +24,16 @@ def words(html: str) -> str:
 class Explorer:
     """A running ``poqi explore``.  A *walk* is the part of an address that says the run."""
 
-    def __init__(self, server: TCPServer) -> None:
+    def __init__(self, server: ExplorerServer) -> None:
         self.host, self.port = server.server_address
-        self.url = f"http://{self.host}:{self.port}/"
+        self.url = server.url.partition("#")[0]
 
     def get(self, path: str, host: str | None = None) -> tuple[int, str]:
-        """Return the status and the text of an answer."""
+        """Return the status and the text of an answer; ``path`` follows the printed address."""
+        return self.get_exactly(urlsplit(self.url).path + path.removeprefix("/"), host)
+
+    def get_exactly(self, path: str, host: str | None = None) -> tuple[int, str]:
+        """Ask for a path to which the secret is not added."""
         connection = HTTPConnection("127.0.0.1", self.port, timeout=240)
         connection.request("GET", path, headers={} if host is None else {"Host": host})
         response = connection.getresponse()
@@ -46,7 +52,7 @@ class Explorer:
     def offered(self, walk: str) -> dict[str, str]:
         """Return the next steps that a page offers: longer walk -> words of its link."""
         _, page = self.get(f"/?walk={walk}")
-        links = re.findall(r'<li><a href="/\?walk=([-\d.]+)#[^>]*>(.*?)</a>', page)
+        links = re.findall(r'<li><a href="\?walk=([-\d.]+)#[^>]*>(.*?)</a>', page)
         return {longer: words(html) for longer, html in links}
 
     def choose(self, *choices: str) -> str:
