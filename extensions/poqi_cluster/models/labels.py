@@ -15,7 +15,7 @@ from typing import NamedTuple, TypeAlias
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_common.words import counted
+from poqi_common.words import counted, listed
 from poqi_core.messages.message_limits import LARGEST_LABEL, LARGEST_NUMBER
 from poqi_core.messages.prediction import ABSTAINS, ZERO, Label
 from poqi_ensembles.formats.coded import Coded, text_of
@@ -127,7 +127,8 @@ def read_answer(answer: object, inputs: int, classes: Sequence[str] = ()) -> Mod
     +inf, and a row of equal scores.
 
     Raises:
-        ValueError: the model gave neither scores nor classes, or the wrong number of answers.
+        ValueError: the model gave neither scores nor classes, the wrong number of answers, or
+            unnamed scores for another number of classes.
     """
     if type(answer) is np.ndarray and answer.dtype.kind == "f" and answer.ndim == 2:
         # Fast path for ordinary scores: the general reader would slow each small decision by 5 %.
@@ -150,13 +151,14 @@ def read_answer(answer: object, inputs: int, classes: Sequence[str] = ()) -> Mod
         said, codes = model.values
     else:
         codes = best_classes(model.values, ScoreKind("logits")).labels
+        are_named = any(isinstance(one, str) or text_of(one) in classes for one in model.classes)
+        if classes and shape[1] != len(classes) and not are_named:
+            raise ValueError(
+                f"the model gives {counted(shape[1], 'score')}, but the {len(classes)} classes are "
+                f"{listed(classes)}, so its labels would mean other classes; use a model with "
+                "these classes, or create the cluster with those of the model"
+            )
         if not model.classes:
-            if classes and shape[1] != len(classes):
-                warnings.warn(
-                    f"the model gives {counted(shape[1], 'score')}, but cluster.toml has "
-                    f"{len(classes)} classes: its labels may mean other classes",
-                    stacklevel=1,
-                )
             return ModelAnswer(
                 tuple(codes.tolist()), model.problem and f"the model {model.problem}"
             )

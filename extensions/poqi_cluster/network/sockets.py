@@ -14,7 +14,6 @@ from ipaddress import ip_address
 
 from poqi_cluster.config import NodeFolder, host_and_port
 from poqi_cluster.errors import ClusterError
-from poqi_cluster.monitoring.log import LOG
 
 _IPV6 = socket.AF_INET6
 
@@ -81,20 +80,15 @@ def _listen(setting: str, host: str, port: int) -> list[socket.socket]:
     if setting:
         host, other_port = listen_setting(setting)
         port = other_port or port
-    elif not _is_ip_or_localhost(host):
-        # Listen everywhere: the machine's own name may resolve to the loopback address 127.0.1.1.
-        host = ""
     try:
-        return _open(host, port)
+        if setting or _is_ip_or_localhost(host):
+            return _open(host, port)
+        for trial in _open(host, 0):  # This fails unless the name is one of this machine.
+            trial.close()
+        # Listen everywhere: the machine's own name may resolve to the loopback address 127.0.1.1.
+        return _open("", port)
     except OSError as error:
-        if error.errno != errno.EADDRNOTAVAIL or setting:
-            raise _cannot_listen(host, port, error) from None
-    LOG.warning(
-        "this machine does not have the address %s, as behind NAT or in a container; the node "
-        "listens at port %d of all its addresses; to choose one, use --listen",
-        *(host, port),
-    )
-    return _listen("*", host, port)
+        raise _cannot_listen(host, port, error) from None
 
 
 def _is_ip_or_localhost(host: str) -> bool:
@@ -138,7 +132,8 @@ def _open(host: str, port: int) -> list[socket.socket]:
 def _cannot_listen(host: str, port: int, error: OSError) -> ClusterError:
     what_to_do = {
         errno.EADDRINUSE: "the port is in use; free it, or name another with --listen HOST:PORT",
-        errno.EADDRNOTAVAIL: "this machine does not have that address; name one that it has",
+        errno.EADDRNOTAVAIL: "this machine does not have that address; name one that it has with "
+        "--listen HOST, as is needed behind NAT or in a container (0.0.0.0 is all of them)",
         errno.EACCES: "ports below 1024 need root; name a higher one with --listen HOST:PORT",
     }
     said = what_to_do.get(error.errno or 0, f"{error.strerror}; name an address with --listen")

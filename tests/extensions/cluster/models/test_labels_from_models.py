@@ -4,6 +4,7 @@ import asyncio
 from pathlib import Path
 
 import numpy as np
+import pandas as pd
 import pytest
 
 from poqi_cluster.inputs import Inputs, inputs_of
@@ -64,9 +65,16 @@ def test_an_input_with_an_unknown_name_gets_no_label() -> None:
     assert problem == "the model answers 'x', but the classes are a, b"
 
 
-def test_a_model_with_more_classes_than_are_named_is_doubted() -> None:
-    with pytest.warns(UserWarning, match="gives 3 scores, but cluster.toml has 2 classes"):
-        assert read_answer([[0.1, 0.9, 0]], 1, ("cat", "dog")).labels == (1,)
+def test_unnamed_scores_give_a_label_only_for_as_many_classes_as_the_cluster_has() -> None:
+    random = np.random.default_rng(0)
+    for scores, classes in random.integers(2, 6, (20, 2)).tolist():
+        given, names = random.random((3, scores)), ["ant", "bee", "cat", "dog", "eel"][:classes]
+        for answer in given, given.tolist(), pd.DataFrame(given):
+            if scores == classes:
+                assert read_answer(answer, 3, names).labels == (*given.argmax(axis=1),)
+            else:
+                with pytest.raises(ValueError, match=f"{scores} scores"):
+                    read_answer(answer, 3, names)
 
 
 @pytest.mark.parametrize(

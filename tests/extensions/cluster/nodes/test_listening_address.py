@@ -1,6 +1,7 @@
 """A node's listening address can differ from the address at which its peers reach it."""
 
 import socket
+from functools import partial
 from pathlib import Path
 
 import pytest
@@ -58,17 +59,35 @@ def places(node: NodeFolder) -> list[tuple[str, int]]:
     return found
 
 
+def resolve_names(monkeypatch: pytest.MonkeyPatch, known: dict[str, str]) -> None:
+    """Let only these names exist, and ask no name server."""
+    resolve = partial(socket.getaddrinfo, flags=socket.AI_NUMERICHOST)
+    monkeypatch.setattr(
+        socket,
+        "getaddrinfo",
+        lambda host, *rest, **how: resolve(known.get(host, host), *rest, **how),
+    )
+
+
+@pytest.mark.parametrize("host", ["192.0.2.7", "other.example", "unknown.example"])
+def test_a_node_whose_machine_lacks_its_address_stops(host, tmp_path, monkeypatch) -> None:
+    resolve_names(monkeypatch, {"other.example": "192.0.2.7"})
+    node = node_at(tmp_path / "lab", host, free_port(2))
+    for listen in listen_for_nodes, listen_for_clients:
+        with pytest.raises(ClusterError, match="--listen"):
+            listen(node)
+
+
 def test_a_node_listens_where_its_machine_is_and_not_where_others_find_it(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     port = free_port(2)
     own = node_at(tmp_path / "own", "127.0.0.1", port)
     assert places(own) == [("127.0.0.1", port), ("127.0.0.1", port + 1)]
-    behind_nat = node_at(tmp_path / "nat", "192.0.2.7", port)
     # Debian maps a machine's own name to 127.0.1.1, which peers cannot reach.
+    resolve_names(monkeypatch, {"alpha.example": "127.0.1.1"})
     named = node_at(tmp_path / "named", "alpha.example", port)
-    for node in behind_nat, named:
-        assert places(node) in ([(host, port), (host, port + 1)] for host in ("::", "0.0.0.0"))
+    assert places(named) in ([(host, port), (host, port + 1)] for host in ("::", "0.0.0.0"))
     monkeypatch.setattr(sockets.socket, "has_dualstack_ipv6", lambda: False)
     assert places(named) == [("0.0.0.0", port), ("0.0.0.0", port + 1)]
 
