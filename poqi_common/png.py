@@ -3,7 +3,7 @@
 from zlib import crc32
 
 from poqi_common.errors import CommandError
-from poqi_common.output import MARK
+from poqi_common.file_kinds import MARK, FileKind, title_chunk
 
 _LARGER = 2
 """Zoom factor from the SVG drawing to the PNG."""
@@ -18,8 +18,8 @@ _WORD = '<svg xmlns="http://www.w3.org/2000/svg" width="9" height="9"><text y="9
 """SVG template with the single letter "A", for testing whether a font is installed."""
 
 
-def png(svg: str) -> bytes:
-    """Render an SVG drawing as PNG.
+def png(svg: str, kind: FileKind = FileKind.DRAWING_OF_A_RUN) -> bytes:
+    """Render an SVG drawing of this ``kind`` as PNG.
 
     Raises:
         ModuleNotFoundError: the package ``resvg_py`` is not installed.
@@ -33,7 +33,7 @@ def png(svg: str) -> bytes:
     if font is None:
         raise CommandError(f"a PNG needs one of the fonts {', '.join(_FONTS)}; or write --svg")
     picture = bytes(svg_to_bytes(svg, zoom=_LARGER, sans_serif_family=font))
-    # Insert a text chunk that marks the file as PoQI's, so that a later run may overwrite it.
-    mark = f"tEXtSoftware\0{MARK}".encode()
-    length, check = len(mark) - 4, crc32(mark)
-    return picture[:33] + length.to_bytes(4) + mark + check.to_bytes(4) + picture[33:]
+    # Insert text chunks that mark the file as PoQI's, so that a later run may overwrite it.
+    marks = f"tEXtSoftware\0{MARK}".encode(), title_chunk(kind)
+    chunks = ((len(mark) - 4).to_bytes(4) + mark + crc32(mark).to_bytes(4) for mark in marks)
+    return picture[:33] + b"".join(chunks) + picture[33:]

@@ -9,16 +9,28 @@ import os
 import re
 from pathlib import Path
 
-from poqi_common.output import MARK, RESULT_KINDS, read_ends
+from poqi_common.file_kinds import MARK, TABLE_COLUMNS, FileKind, read_ends
 
-_COLUMNS = [kind.columns for kind in RESULT_KINDS.values() if kind.columns]
+# The table of a history has the answers of models.
+_COLUMNS = [own for kind, own in TABLE_COLUMNS.items() if kind is not FileKind.TABLE_OF_A_HISTORY]
 
 _DRAWN = ".html", ".svg", ".png", ".pdf", ".md", ".tex"
 """Endings of pages, pictures and printed tables."""
 
 _OPENINGS = re.compile(
-    "|".join(kind.opening for kind in RESULT_KINDS.values() if kind.opening).encode(), re.S
+    "|".join(
+        [
+            r'\{\s*"schema": \d+,\s*"poqi": "',
+            rf'\{{\s*"#meta":\s*\{{[^{{}}]*"description":\s*"{MARK}',
+            rf'\{{"created": "{MARK}"',
+            rf"(.NUMPY|PK\x03\x04).*{MARK}\Z",
+            # The marker is the value of the empty key in Parquet's metadata.
+            rf"PAR1.*\x18\x00\x18.{MARK}",
+        ]
+    ).encode(),
+    re.S,
 )
+"""Matches the output of ``--json``, a trace, other JSON, arrays and Parquet."""
 
 _LONGEST_ROW = 1 << 16
 """Number of characters that are read to find the names of a table's columns."""
@@ -29,7 +41,9 @@ def is_result(path: Path) -> bool:
     try:
         if not path.is_file():
             return False
-        if not (ends := read_ends(path)):
+        with path.open("rb") as file:
+            ends = read_ends(file)
+        if not ends:
             return os.path.samestat(path.stat(), os.fstat(1))
         if path.suffix.lower() in _DRAWN:
             return MARK.encode() in ends

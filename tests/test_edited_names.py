@@ -75,6 +75,8 @@ def edit_paper(monkeypatch) -> None:
 
 def printed(command: str, capsys, file: str = "-") -> str:
     capsys.readouterr()
+    if file != "-":  # An earlier command may have left another kind of file there.
+        Path(file).unlink(missing_ok=True)
     assert main(command.split()) in (0, 1, 3)
     out = capsys.readouterr().out
     return out if file == "-" else Path(file).read_text(encoding="utf-8")

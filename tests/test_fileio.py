@@ -1,11 +1,16 @@
-"""A file is written whole or not at all."""
+"""A file is written whole or not at all, and keeps its permissions."""
 
 import os
+import signal
+import subprocess
+import sys
 from pathlib import Path
+from random import Random
 
 import pytest
 
 from poqi.main import main
+from poqi_common.fileio import write_file
 
 GOLDEN = Path(__file__).parent / "traces" / "golden"
 FORGED, ANOTHER = GOLDEN / "forged_final.itf.json", GOLDEN / "two_words_with_vectors.itf.json"
@@ -22,11 +27,12 @@ def test_nothing_half_written_is_left(
         raise OSError(28, "No space left on device")
 
     path = tmp_path / "run.svg"
-    path.write_bytes(b"Created by PoQI before")
+    assert draw(ANOTHER, path) == 0
+    before = path.read_bytes()
     monkeypatch.setattr(os, "fdatasync", full)
     assert draw(FORGED, path) == 4
     assert "No space left" in capsys.readouterr().err
-    assert path.read_bytes() == b"Created by PoQI before"
+    assert path.read_bytes() == before
     assert list(tmp_path.iterdir()) == [path]
 
 
@@ -45,3 +51,42 @@ def test_two_can_write_the_same_file_at_once(
     monkeypatch.setattr(os, "fdatasync", write_another)
     assert draw(FORGED, path) == 0
     assert path.read_bytes() == (tmp_path / "alone.svg").read_bytes() != meanwhile[0]
+
+
+def test_a_replaced_file_keeps_its_mode_and_is_never_more_public(tmp_path, monkeypatch) -> None:
+    path, link, meanwhile = tmp_path / "file", tmp_path / "link", []
+    path.touch()
+    link.symlink_to(path)
+    monkeypatch.setattr(os, "fdatasync", lambda file: meanwhile.append(os.fstat(file).st_mode))
+    for mode in Random(0).sample(range(0o600, 0o1000), 20):
+        path.chmod(mode)
+        write_file(link, str(mode))
+        assert path.read_text() == str(mode)
+        assert {path.stat().st_mode & 0o777, meanwhile.pop() & 0o777} == {mode}
+        write_file(link, "a key", private=True)
+        assert path.stat().st_mode & 0o777 == mode & 0o700
+
+
+def test_a_write_protected_result_is_refused(tmp_path: Path, capsys) -> None:
+    path = tmp_path / "run.svg"
+    assert draw(FORGED, path) == 0
+    before = path.read_bytes()
+    path.chmod(0o444)
+    assert draw(ANOTHER, path) == 2
+    assert "write-protected" in capsys.readouterr().err
+    assert path.read_bytes() == before
+
+
+@pytest.mark.slow  # Starts Python.
+@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
+def test_a_request_to_end_leaves_no_hidden_copy(number: signal.Signals, tmp_path: Path) -> None:
+    (path := tmp_path / "file").write_text("old")
+    program = f"""
+import pathlib, signal
+from poqi_common.fileio import replacing
+with replacing(pathlib.Path({str(path)!r})) as file:
+    file.write(b"new")
+    signal.raise_signal({int(number)})
+"""
+    assert subprocess.run([sys.executable, "-c", program], check=False).returncode == -number
+    assert ([*tmp_path.iterdir()], path.read_text()) == ([path], "old")

@@ -18,7 +18,7 @@ from poqi_cluster.inputs import Inputs, as_sent, inputs_of, request_of
 from poqi_cluster.network.signatures import has_signed
 from poqi_cluster.network.wire import hashed
 from poqi_cluster.storage.documents import FORMAT, check_format
-from poqi_common.output import MARK
+from poqi_common.file_kinds import MARK
 from poqi_common.words import counted
 from poqi_core.version import __version__
 

@@ -25,8 +25,9 @@ from poqi.checking.spelling import spell_nodes, this_command
 from poqi_checker.budget import Budget
 from poqi_checker.progress import Progress, SearchProgress
 from poqi_common.errors import CommandError
+from poqi_common.file_kinds import FileKind
 from poqi_common.interrupt import ctrl_c_of_a_command
-from poqi_common.output import STANDARD_STREAM, FileKind, check_writable, write_result
+from poqi_common.output import STANDARD_STREAM, check_writable, write_result
 from poqi_common.progress import StepProgress, progress_times
 from poqi_common.resources import affordable_mebibytes, cores, occupied_kibibytes
 from poqi_common.terminal import fitted

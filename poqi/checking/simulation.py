@@ -32,7 +32,8 @@ from poqi_checker.poqi_protocol.adversary.simulation import (
 from poqi_checker.random_runs import Series
 from poqi_common.core_edits import list_edit_fields
 from poqi_common.errors import CommandError
-from poqi_common.output import FileKind, check_writable
+from poqi_common.file_kinds import FileKind
+from poqi_common.output import check_writable
 from poqi_common.progress import StepProgress
 from poqi_common.words import counted
 from poqi_core.runs.run import Run

@@ -13,6 +13,7 @@ from pathlib import Path
 
 from poqi.commands.paper_train import add_data_options
 from poqi_common.errors import CommandError, Exit
+from poqi_common.file_kinds import NO_KIND
 from poqi_common.fileio import cache_folder
 from poqi_common.fitted_tables import fitted_table
 from poqi_common.output import check_writable
@@ -51,7 +52,7 @@ def run(arguments: argparse.Namespace) -> int:
     output: Path = arguments.output
     if output.suffix != ".npz":
         raise CommandError(f"--output {output} must end in .npz")
-    check_writable(output)
+    check_writable(output, NO_KIND)  # Outputs take long to compute, so none are replaced.
     with TaskProgress("loading torch"):
         from poqi_runner.paper.inference import run_networks
         from poqi_runner.paper.training import device_named

@@ -15,8 +15,9 @@ from typing import cast
 
 from poqi.options.common import whole_number_from
 from poqi_common.errors import CommandError, Exit
+from poqi_common.file_kinds import NO_KIND
 from poqi_common.fileio import cache_folder
-from poqi_common.output import STANDARD_STREAM, check_nothing_is_lost, check_writable
+from poqi_common.output import STANDARD_STREAM, check_writable
 from poqi_common.progress import StepProgress, TaskProgress
 from poqi_common.terminal import print_message
 from poqi_common.words import counted, percent
@@ -89,9 +90,9 @@ def run(arguments: argparse.Namespace) -> int:
     """Train the network, and print its accuracy."""
     if arguments.output == STANDARD_STREAM:
         raise CommandError("--output must be a file, so that a training can be continued")
-    check_nothing_is_lost(arguments.output)
-    if not arguments.output.exists():  # An existing file may be an unfinished training.
-        check_writable(arguments.output)
+    # Training never replaces a file with content: it reads it, as it may be its own result.
+    if not (arguments.output.is_file() and arguments.output.stat().st_size):
+        check_writable(arguments.output, NO_KIND)
     with TaskProgress("loading torch"):
         from poqi_runner.paper.training import (
             EPOCHS,

@@ -22,12 +22,15 @@ from poqi.checking.run_text import terminal_style
 from poqi.options.common import add_verbose_option
 from poqi.replaying.recorded import RecordedPoqiRun, RecordedRun, read_run
 from poqi_common.errors import CommandError, Exit
+from poqi_common.file_kinds import FileKind
 from poqi_common.output import STANDARD_STREAM, check_all_writable, write_result
 from poqi_common.progress import TaskProgress
 from poqi_common.terminal import print_message, print_warnings
 from poqi_common.words import joined
 from poqi_core.version import format_fields
 from poqi_traces.text.selection import Selection
+
+_DRAWN = FileKind.PAGE_OF_A_RUN | FileKind.DRAWING_OF_A_RUN
 
 _SUFFIXES = {"html": (".html", ".htm"), "svg": (".svg",), "png": (".png",)}
 """The usual ends of a file's name, for each kind of drawing."""
@@ -82,7 +85,7 @@ def run(arguments: argparse.Namespace) -> int:
     others = selects, drawings, arguments.json, arguments.everything, arguments.verbose
     if arguments.brief and any(others):
         raise CommandError("--brief prints only the opening of the text; give it no other option")
-    check_all_writable(paths, prints=arguments.json)
+    check_all_writable(paths, _DRAWN, prints=arguments.json)
     recorded = read_run(arguments.file, None)
     selection = _select(recorded, arguments.node, arguments.step) if selects else None
     for way, path in drawings.items():

@@ -9,9 +9,7 @@ still breaks the same property.  Predictions and faulty nodes change only if the
 the run left them open.  Ctrl-C writes the best run so far.  For a run of --network ordered, the
 answer says whether the shorter run keeps the common order.
 
-A custom protocol is code.  For its trace, this runs the Python file that the trace names, if the
-file is seen to define a protocol, and is in the working folder, beside the trace, or one that you
-have run before.
+A custom protocol is code, and a trace never runs it unasked: name its file with --protocol.
 
 Exit status: 0 done, 1 the run no longer replays as recorded, 2 it breaks no property.
 """
@@ -25,13 +23,8 @@ from pathlib import Path
 from poqi.options.recorded import add_protocol_file_option
 from poqi.replaying.recorded import RecordedPoqiRun, read_run, read_text_of_run
 from poqi_common.errors import CommandError, Exit
-from poqi_common.output import (
-    STANDARD_STREAM,
-    FileKind,
-    check_writable,
-    stream_for_answer,
-    write_result,
-)
+from poqi_common.file_kinds import FileKind
+from poqi_common.output import STANDARD_STREAM, check_writable, stream_for_answer, write_result
 from poqi_common.progress import TaskProgress
 from poqi_common.terminal import print_message
 from poqi_common.words import counted

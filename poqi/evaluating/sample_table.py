@@ -11,7 +11,7 @@ import numpy as np
 from poqi.evaluating.evaluator import Evaluator
 from poqi_common.core_edits import EDITED
 from poqi_common.errors import CommandError
-from poqi_common.output import SAMPLE_OUTCOMES
+from poqi_common.file_kinds import SAMPLE_OUTCOMES
 from poqi_common.progress import StepProgress
 from poqi_ensembles.agreement.export import Columns
 from poqi_ensembles.findings.findings import VoteFindings

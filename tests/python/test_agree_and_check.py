@@ -19,6 +19,7 @@ from PIL import Image
 import poqi
 import poqi_traces
 from poqi.main import main
+from poqi_common.file_kinds import sealed
 from poqi_core.readings import PROFILES
 from tests.soaking import scaled
 
@@ -337,7 +338,7 @@ def test_a_counterexample_is_shown_and_saved(
     for name in ("run.itf.json", "run.svg", "run.html", "run.png"):
         shown.save(tmp_path / name)
     assert poqi_traces.read(tmp_path / "run.itf.json") == shown.trace
-    assert (tmp_path / "run.svg").read_text(encoding="utf-8") == shown.svg()
+    assert (tmp_path / "run.svg").read_bytes() == sealed(shown.svg().encode())
     assert "<html" in (tmp_path / "run.html").read_text(encoding="utf-8")
     with pytest.raises(ValueError, match=r"must end in \.json, \.svg, \.html, \.png$"):
         shown.save(tmp_path / "run.pdf")

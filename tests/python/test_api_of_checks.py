@@ -10,6 +10,7 @@ import pytest
 
 import poqi
 from poqi.checking import api
+from poqi_common.file_kinds import sealed
 from poqi_core.properties import property_named
 from poqi_traces import own_html, own_svg, write_own
 from poqi_traces.custom.trace import own_from_text
@@ -79,4 +80,4 @@ def test_a_run_of_another_protocol_is_shown_and_saved_as_one(tmp_path: Path, cap
     assert trace.headline in repr(found)
     for name, writer in ("run.json", write_own), ("run.svg", own_svg), ("run.html", own_html):
         found.save(tmp_path / name)
-        assert (tmp_path / name).read_text("utf-8") == writer(trace)
+        assert (tmp_path / name).read_bytes() == sealed(writer(trace).encode())

@@ -38,6 +38,7 @@ def test_the_ending_is_the_format_in_python_and_in_the_command(tmp_path: Path, e
     pd.DataFrame(VOTES).to_csv(votes, index=False)
     poqi.agree({name: [1.5, np.nan] for name in VOTES}, kind="numbers").save(path)
     assert READERS[ending](path).agreed_number.fillna(0).tolist() == [1.5, 0]
+    path.unlink()  # Agreed numbers are another kind of file.
     command = [
         "evaluate",
         "--outputs",
@@ -71,6 +72,7 @@ def test_names_of_models_and_tags_replace_no_column(tmp_path: Path) -> None:
     saved = dict(zip(*rows_in(path), strict=True))
     assert [saved[name] for name in names] == ["cat", "cat", "0", "False"]
     assert saved["agreed_label (model) (model)"] == "dog"
+    path = tmp_path / "tags.csv"
     poqi.agree([np.array([{"sample"}])] * 4, samples=["a.wav"]).save(path)
     assert rows_in(path) == [["sample", "agreed_labels", "sample (tag)"], ["a.wav", "sample", "1"]]
     numbers = poqi.agree({"lowest": [9.0], "bob": [1.0], "eve": [1.0]}, kind="numbers")
@@ -99,12 +101,13 @@ def test_a_failing_disk_leaves_the_earlier_file(
     def fail(_: int) -> None:
         raise OSError("no space left")
 
-    (tmp_path / name).write_bytes(b"earlier")
+    poqi.agree([["ant", "bee"]] * 3).save(tmp_path / name)
+    earlier = (tmp_path / name).read_bytes()
     for flush in ("fsync", "fdatasync"):
         monkeypatch.setattr(os, flush, fail, raising=False)
     with pytest.raises(OSError, match="no space left"):
         poqi.agree(VOTES).save(tmp_path / name)
-    assert [path.read_bytes() for path in tmp_path.iterdir()] == [b"earlier"]
+    assert [path.read_bytes() for path in tmp_path.iterdir()] == [earlier]
 
 
 def keyed_votes(random: Random, role: str) -> tuple[pd.DataFrame, pd.DataFrame]:

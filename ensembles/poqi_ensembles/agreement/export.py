@@ -17,8 +17,8 @@ from zipfile import ZIP_DEFLATED, ZipFile
 import numpy as np
 
 from poqi_common.errors import CommandError, install_hint
-from poqi_common.fileio import write_file
-from poqi_common.output import AGREED_LABELS, MARK, check_writable, write_result
+from poqi_common.file_kinds import AGREED_LABELS, MARK, FileKind
+from poqi_common.output import check_writable, save_result, write_result
 from poqi_common.png import png
 from poqi_common.terminal import print_warnings
 from poqi_core.readings import Readings
@@ -46,6 +46,17 @@ PICTURES = (".svg", ".png")
 
 PAGES = (".html",)
 """Endings of the format for the report."""
+
+_KINDS: dict[tuple[str, ...], FileKind] = {
+    TABLES: FileKind.TABLE_OF_AGREED_LABELS
+    | FileKind.TABLE_OF_AGREED_TAGS
+    | FileKind.TABLE_OF_AGREED_NUMBERS
+    | FileKind.TABLE_OF_AGREED_BOXES
+    | FileKind.TABLE_OF_SAMPLES,
+    ARRAYS: FileKind.FILE_OF_AGREED_ARRAYS,
+    PICTURES: FileKind.PICTURE_OF_A_VOTE,
+    PAGES: FileKind.REPORT,
+}
 
 _FORMULA = re.compile(r"\s*(?:=|[-+@](?![\w. -]*$|[\d.]+e\+\d+$))")
 """Start of a text that a spreadsheet would compute or run, unlike a name such as ``-LRB-``."""
@@ -78,14 +89,14 @@ class Results(NamedTuple):
 
 
 def save(path: Path, results: Results) -> None:
-    """Write a result to a file, and replace any file of this name.
+    """Write a result to a file, which it replaces only if that is such a result too.
 
     Raises:
         ValueError: the result cannot be written in the format that the ending names.
-        OSError: the file cannot be written.  An existing file stays unchanged.
+        OSError: the file cannot be written or replaced.  An existing file stays unchanged.
     """
     warnings: list[str] = []
-    write_file(path, serialized(path, results, warnings))
+    save_result(path, serialized(path, results, warnings))
     for warning in warnings:
         warn(warning, stacklevel=3)
 
@@ -99,10 +110,10 @@ def check_save_labels(path: Path | None, endings: Sequence[str]) -> None:
     """
     if path is not None:
         try:
-            format_of(_with_known_ending(path, endings), endings)
+            ending = format_of(_with_known_ending(path, endings), endings)
         except ValueError as error:
             raise CommandError(str(error)) from None
-        check_writable(path)
+        check_writable(path, next(kind for own, kind in _KINDS.items() if ending in own))
 
 
 def save_labels(path: Path, results: Results) -> None:
@@ -213,7 +224,9 @@ def serialized(path: Path, results: Results, warnings: list[str]) -> bytes:
         return _npz(results.arrays()) if ending == ".npz" else _npy(path, results.arrays())
     if results.drawn and ending in PICTURES:
         text = svg_of(results.drawn)
-        return png(text) if ending == ".png" else _encoded(f"{text}\n<!-- {MARK} -->\n")
+        if ending == ".png":
+            return png(text, FileKind.PICTURE_OF_A_VOTE)
+        return _encoded(f"{text}\n<!-- {MARK} -->\n")
     if results.report and ending in PAGES:
         return results.report().page().encode()
     assert results.table is not None

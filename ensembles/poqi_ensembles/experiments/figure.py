@@ -17,7 +17,7 @@ from typing import TYPE_CHECKING, NamedTuple
 import numpy as np
 
 from poqi_common.errors import install_hint
-from poqi_common.output import MARK
+from poqi_common.file_kinds import MARK
 from poqi_common.words import counted
 from poqi_ensembles.experiments.rows import ExperimentRow, state_assumptions
 from poqi_runner.voting.significance import interval_over_samples
@@ -348,7 +348,7 @@ def rendered(figure: "Figure", ending: str) -> bytes:
     with _use_own_style():
         figure.savefig(stream, format=ending[1:], dpi=200, metadata=metadata[ending])
     content = stream.getvalue()
-    # A command replaces a file only if it finds the mark near one of its ends.
+    # PoQI replaces a figure only if it ends with the mark.
     if ending == ".pdf":
         before, keyword, after = content.rpartition(b"startxref")
         return before + f"% {MARK}\n".encode() + keyword + after

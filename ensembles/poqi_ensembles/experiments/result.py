@@ -9,7 +9,7 @@ from warnings import warn
 
 from poqi_common.core_edits import describe_edits
 from poqi_common.errors import install_hint
-from poqi_common.fileio import write_file
+from poqi_common.output import save_result
 from poqi_common.terminal import fitted
 from poqi_common.words import counted
 from poqi_ensembles.agreement.export import TABLES, Results, format_of, serialized
@@ -92,7 +92,7 @@ class Experiment:
         return draw(self.rows, self.samples)
 
     def save(self, path: str | Path) -> None:
-        """Write the table or the figure to a file, overwriting any existing file.
+        """Write the table or the figure to a file; only such a result is replaced.
 
         The extension of ``path`` selects the content:
 
@@ -105,7 +105,7 @@ class Experiment:
             OSError: the file cannot be written.
         """
         warnings: list[str] = []
-        write_file(Path(path), file_content(self, Path(path), warnings))
+        save_result(Path(path), file_content(self, Path(path), warnings))
         for warning in warnings:
             warn(warning, stacklevel=2)
 

@@ -12,7 +12,7 @@ from textwrap import wrap
 
 from tabulate import tabulate
 
-from poqi_common.output import MARK
+from poqi_common.file_kinds import MARK
 from poqi_common.terminal import columns, fits_screen, fitted
 from poqi_common.words import counted, listed, percent, percent_at_least
 from poqi_ensembles.experiments.latex import escape_latex

@@ -5,8 +5,8 @@ from shlex import join
 from typing import NamedTuple
 
 from poqi_common.errors import COMMAND
+from poqi_common.file_kinds import MARK
 from poqi_common.fitted_tables import fitted_table
-from poqi_common.output import MARK
 from poqi_common.words import without_passwords
 from poqi_core.version import __version__
 from poqi_ensembles.report.charts import Bar

@@ -36,12 +36,11 @@ from poqi_cluster.storage.documents import FORMAT, read_json
 from poqi_cluster.storage.journal import EARLIER_JOURNAL, JOURNAL, inodes
 from poqi_cluster.storage.lock import LOCK
 from poqi_common.errors import CommandError
+from poqi_common.file_kinds import BACKUP_FILE
 from poqi_common.fileio import replacing
 from poqi_common.retry import TransientError, retry
 from poqi_common.temporary_folder import temporary_folder
 from poqi_core.version import __version__
-
-BACKUP_FILE = "backup.json"
 
 _PRIVATE = {NODE_FILE, TLS_FILE}
 """Names of the files with private keys, which are left out wherever they are."""

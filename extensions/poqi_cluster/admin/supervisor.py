@@ -15,7 +15,6 @@ from functools import partial
 from pathlib import Path
 from typing import NamedTuple
 
-from poqi_cluster.admin.backup import BACKUP_FILE
 from poqi_cluster.admin.create import adopt_cluster
 from poqi_cluster.admin.folders import folders_to_start
 from poqi_cluster.admin.signals import end_in_time, handling, reloads_held
@@ -40,6 +39,7 @@ from poqi_cluster.server.service import Service
 from poqi_cluster.storage.journal import outdated_release
 from poqi_cluster.storage.lock import is_running
 from poqi_common.errors import CommandError, Exit
+from poqi_common.file_kinds import BACKUP_FILE
 from poqi_common.resources import cores
 from poqi_common.words import counted
 

@@ -18,7 +18,7 @@ from poqi_cluster.config import ClusterDescription
 from poqi_cluster.history.ledger import Head, is_vouched
 from poqi_cluster.history.tree import digest
 from poqi_cluster.network.signatures import has_signed
-from poqi_common.output import MARK
+from poqi_common.file_kinds import MARK
 
 TLOG = "/v1/tlog/"
 """Path at which nodes serve ``tlog-tiles``; the ID of the history follows."""

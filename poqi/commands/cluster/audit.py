@@ -30,13 +30,8 @@ from poqi_cluster.history.checkpoint import SignedHead, base64
 from poqi_cluster.history.ledger import Head
 from poqi_cluster.history.reader import HistoryReader
 from poqi_common.errors import CommandError, Exit
-from poqi_common.output import (
-    FileKind,
-    check_writable,
-    print_answer,
-    stream_for_answer,
-    write_result,
-)
+from poqi_common.file_kinds import FileKind
+from poqi_common.output import check_writable, print_answer, stream_for_answer, write_result
 from poqi_common.progress import StepProgress
 from poqi_common.terminal import print_message, printable
 from poqi_common.words import counted, inflected, joined

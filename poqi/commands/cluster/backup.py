@@ -20,7 +20,8 @@ from pathlib import Path
 
 from poqi_cluster.admin.backup import back_up
 from poqi_common.errors import Exit
-from poqi_common.output import FileKind, check_nothing_is_lost
+from poqi_common.file_kinds import FileKind
+from poqi_common.output import check_writable
 from poqi_common.terminal import print_message, print_warnings
 from poqi_traces.text.words import node_names
 
@@ -35,7 +36,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """Write the backup, and say which nodes it has."""
-    check_nothing_is_lost(arguments.file, FileKind.BACKUP)
+    check_writable(arguments.file, FileKind.BACKUP)
     made = back_up(arguments.folder, arguments.file)
     print_message(
         f"{arguments.file} has {node_names(made.included)}, with tokens but no private keys"

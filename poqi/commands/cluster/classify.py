@@ -27,6 +27,7 @@ from poqi_cluster.client.readiness import LOADING, wait_for_answer
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.inputs import Inputs, inputs_of
 from poqi_common.errors import CommandError, Exit
+from poqi_common.file_kinds import FileKind
 from poqi_common.output import check_writable, print_answer, stream_for_answer, write_result
 from poqi_common.progress import TaskProgress
 from poqi_common.terminal import print_message
@@ -87,7 +88,7 @@ def run(arguments: argparse.Namespace) -> int:
         raise CommandError("name a file, or give a --text")
     if save is not None and len(files) + len(texts) > 1:
         raise CommandError("--save keeps one certificate; name one file or --text")
-    check_writable(save)
+    check_writable(save, FileKind.CERTIFICATE)
     try:
         cluster = Cluster(arguments.cluster)
         asked = [("file", str(file), load_inputs(file)) for file in files]

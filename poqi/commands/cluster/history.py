@@ -53,6 +53,7 @@ from poqi_cluster.history.reader import HistoryReader
 from poqi_cluster.history.tiles import KEYS_FILE, export_tiles
 from poqi_cluster.inputs import as_sent, inputs_of, request_of
 from poqi_common.errors import CommandError, Exit
+from poqi_common.file_kinds import FileKind
 from poqi_common.fileio import replacing
 from poqi_common.output import STANDARD_STREAM, check_writable, print_answer, write_result
 from poqi_common.progress import StepProgress, TaskProgress
@@ -139,8 +140,8 @@ def _check_options(arguments: argparse.Namespace, selection: Selection) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """List, export or begin the history."""
-    check_writable(arguments.out)
-    check_writable(arguments.policy)
+    check_writable(arguments.out, FileKind.TABLE_OF_A_HISTORY)
+    check_writable(arguments.policy, FileKind.POLICY)
     selection = _selection(arguments)
     _check_options(arguments, selection)
     if arguments.start:

@@ -20,6 +20,7 @@ from poqi_cluster.certificate import CertificateError, certificate_of, read_cert
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.history.receipt import UnprovableError, receipt_for
 from poqi_common.errors import CommandError, Exit
+from poqi_common.file_kinds import FileKind
 from poqi_common.output import check_writable, is_same_file, stream_for_answer, write_result
 from poqi_common.terminal import print_message, print_warnings
 from poqi_traces.text.words import node_names
@@ -47,7 +48,7 @@ def run(arguments: argparse.Namespace) -> int:
     """Ask the nodes for the proof, check it, and write it."""
     path: Path = arguments.certificate
     out: Path = arguments.out or path.parent / f"{path.stem}.tlog-proof"
-    check_writable(out)
+    check_writable(out, FileKind.PROOF_OF_AN_ENTRY)
     if is_same_file(out, path):
         raise CommandError(f"the proof would replace {path}; name another file with --out")
     try:

@@ -14,20 +14,15 @@ import poqi_common.output
 from poqi.commands import COMMANDS, module_of
 from poqi.main import main
 from poqi_common.errors import CommandError
-from poqi_common.output import (
-    MARK,
-    FileKind,
-    check_nothing_is_lost,
-    check_writable,
-    protecting,
-    write_result,
-)
+from poqi_common.file_kinds import MARK, FileKind
+from poqi_common.output import check_writable, protecting, write_result
 
 GROUP = "-n 4 -f 1 --network asynchronous"
 CHECK = f"check {GROUP} --predictions ?AAB --views 1".split()
 CHECK += ["--reading", "check_final=no", "--property", "decided-validity"]
 SIMULATE = f"simulate {GROUP} --samples 1 --runs 4 --seed 1".split()
 STORED = Path(__file__).parents[2] / "traces/golden/forged_final.itf.json"
+LABELS = "sample,agreed_label,decided_by\n0,{},consensus\n"
 Capture = pytest.CaptureFixture[str]
 
 
@@ -179,7 +174,7 @@ def test_no_option_replaces_a_trace_by_another_kind_of_file(recorded: bytes, cap
     tried = [*writers()]
     assert {("show", "--svg"), ("experiment", "--save")} <= {one[:2] for one in tried}
     for name, option, words in tried:
-        if not writes_a_trace(name, option):
+        if not writes_a_trace(name, option) and name != "paper train":  # That one only reads it.
             assert is_refused([[*words, str(file)] for file in files], "is a trace", capsys), words
     assert {file.read_bytes() for file in files} == {recorded}
 
@@ -187,13 +182,13 @@ def test_no_option_replaces_a_trace_by_another_kind_of_file(recorded: bytes, cap
 @pytest.mark.slow
 def test_every_option_for_a_trace_replaces_a_trace(recorded: bytes, monkeypatch, capsys) -> None:
     """Each command is stopped as soon as it has accepted the file."""
-    check = poqi_common.output.check_nothing_is_lost
+    check = poqi_common.output.find_addition
 
     def stop(*arguments) -> None:
-        check(*arguments)
+        assert check(*arguments) is None
         raise CommandError("the file was accepted")
 
-    monkeypatch.setattr(poqi_common.output, "check_nothing_is_lost", stop)
+    monkeypatch.setattr(poqi_common.output, "find_addition", stop)
     for name, option, words in writers():
         if writes_a_trace(name, option) and name != "compare":
             assert main([*words, "run.itf.json"]) == 2
@@ -249,11 +244,11 @@ def test_a_trace_can_be_shortened_in_place(trace: str) -> None:
 
 
 def test_a_file_is_protected_only_while_its_command_runs(recorded: bytes) -> None:
-    (labels := Path("labels.csv")).write_text(MARK)
+    (labels := Path("labels.csv")).write_text(LABELS.format("old"))
     with protecting([labels, labels]), pytest.raises(CommandError, match="also reads"):
-        write_result(labels, f"new; {MARK}")
-    write_result(labels, f"new; {MARK}")
-    assert labels.read_text() == f"new; {MARK}"
+        write_result(labels, LABELS.format("new"))
+    write_result(labels, LABELS.format("new"))
+    assert labels.read_text() == LABELS.format("new")
 
 
 def test_a_file_that_appears_during_a_command_is_not_replaced(recorded: bytes) -> None:
@@ -269,14 +264,14 @@ def test_a_folder_of_inputs_takes_a_new_trace_and_a_report_again(recorded: bytes
     with protecting([folder]):
         write_result(folder / "new.json", recorded)
         for text in "first", "second":
-            write_result(folder / "report.html", f"{text}; {MARK}")
+            write_result(folder / "labels.csv", LABELS.format(text))
     assert (folder / "new.json").read_bytes() == recorded
-    assert (folder / "report.html").read_text() == f"second; {MARK}"
+    assert (folder / "labels.csv").read_text() == LABELS.format("second")
 
 
 def test_nothing_is_lost_in_a_device_that_is_named_twice() -> None:
     with protecting([null := Path(os.devnull), null]):
-        check_nothing_is_lost(null, FileKind.BACKUP)
+        check_writable(null, FileKind.BACKUP)
 
 
 def test_an_empty_file_takes_a_result_unless_it_is_an_input(recorded: bytes) -> None:
@@ -285,7 +280,7 @@ def test_an_empty_file_takes_a_result_unless_it_is_an_input(recorded: bytes) -> 
         write_result(empty, recorded)
     with protecting([Path()]):
         with pytest.raises(CommandError, match="in a folder"):
-            check_nothing_is_lost(empty, FileKind.BACKUP)
+            check_writable(empty, FileKind.BACKUP)
         for content in recorded, b"report":
             empty.write_bytes(b"")
             write_result(empty, content)

@@ -12,6 +12,7 @@ import pytest
 
 import poqi_traces
 from poqi.main import main
+from poqi_common.file_kinds import sealed
 from poqi_core.config import Config
 from poqi_core.messages.events import Received, Sample
 from poqi_core.messages.message_types import Commit, ViewChange
@@ -166,7 +167,7 @@ class TestShow:
             for more in ([], ["--all"]):
                 path = tmp_path / option
                 assert main(["show", option, str(path), *more, str(TRACE)]) == 0
-                assert path.read_text(encoding="utf-8") == draw(trace, everything=bool(more))
+                assert path.read_bytes() == sealed(draw(trace, everything=bool(more)).encode())
                 assert capsys.readouterr().out.endswith(f"11 steps; drawn in {path}\n")
         assert main(["show", "--html", str(tmp_path / "no" / "out.html"), str(TRACE)]) == 2
         assert capsys.readouterr().err.startswith("poqi show: cannot write ")

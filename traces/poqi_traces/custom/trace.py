@@ -12,7 +12,7 @@ from functools import partial
 from types import MappingProxyType, ModuleType
 from typing import NamedTuple
 
-from poqi_common.output import MARK
+from poqi_common.file_kinds import MARK
 from poqi_common.words import counted, joined
 from poqi_core.version import __version__, too_new_error
 from poqi_traces.custom.fields import fields_of, is_array, without_addresses

@@ -11,7 +11,7 @@ from html import escape
 from pathlib import Path
 from typing import NamedTuple
 
-from poqi_common.output import MARK
+from poqi_common.file_kinds import MARK
 from poqi_common.png import FONT_FAMILY
 from poqi_common.words import counted
 from poqi_core.history import EVERY_FACET, Record, extend_record

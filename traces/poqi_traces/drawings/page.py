@@ -10,7 +10,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from hashlib import sha256
 from html import escape
 
-from poqi_common.output import MARK
+from poqi_common.file_kinds import MARK
 from poqi_core.history import Record
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_traces.counterfactuals.needed_faults import cause_of

@@ -12,7 +12,7 @@ from os import PathLike
 from pathlib import Path
 from typing import BinaryIO, NamedTuple, TypeVar
 
-from poqi_common.output import MARK
+from poqi_common.file_kinds import MARK
 from poqi_common.words import first_of
 from poqi_core.config import Config
 from poqi_core.messages.prediction import Label

@@ -4,7 +4,8 @@ import shlex
 from pathlib import Path
 
 from poqi_common.errors import CommandError
-from poqi_common.output import MARK, check_writable, write_result
+from poqi_common.file_kinds import MARK, FileKind
+from poqi_common.output import check_writable, write_result
 from poqi_traces.tla.tlc import (
     JAVA_OPTIONS,
     SPEC,
@@ -35,7 +36,7 @@ def keep_model(trace: Trace, folder: Path) -> str | None:
             f"cannot create the folder {folder}: {error.strerror}; name another one"
         ) from error
     for name in files:
-        check_writable(folder / name)
+        check_writable(folder / name, FileKind.MODULE_FOR_TLC)
     for name, text in files.items():
         write_result(folder / name, f"{text}\\* {MARK}\n")
     home = prepare_own_folder(folder.absolute() / "tlc-home")

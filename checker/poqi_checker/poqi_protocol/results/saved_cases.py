@@ -37,8 +37,8 @@ from poqi_checker.poqi_protocol.results.verdicts import (
 )
 from poqi_checker.question import Question
 from poqi_common.arguments import spell_argument
+from poqi_common.file_kinds import MARK
 from poqi_common.fileio import write_file
-from poqi_common.output import MARK
 from poqi_common.words import first_of
 from poqi_core.runs.run import Delivery, Run
 from poqi_core.version import __version__, format_fields, why_unreadable
