@@ -8,8 +8,8 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_common.arguments import spell_either
+from poqi_common.file_kinds import AGREED_SETS
 from poqi_common.fitted_tables import fitted_table, table_of_first_models
-from poqi_common.output import AGREED_SETS
 from poqi_common.terminal import fitted
 from poqi_common.words import counted, percent
 from poqi_core.messages.prediction import ABSTAINS

@@ -3,7 +3,8 @@
 from collections.abc import Sequence
 from pathlib import Path
 
-from poqi_common.output import AGREED_LABELS, SAMPLE_OUTCOMES, protect
+from poqi_common.file_kinds import AGREED_LABELS, SAMPLE_OUTCOMES
+from poqi_common.output import protect
 from poqi_common.result_files import is_result, read_column_names
 from poqi_ensembles.formats.registry import stem_of
 from poqi_ensembles.formats.table import Table

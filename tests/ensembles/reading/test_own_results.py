@@ -12,7 +12,7 @@ import pandas as pd
 import pytest
 
 from poqi.main import main
-from poqi_common.output import MARK
+from poqi_common.file_kinds import MARK
 from poqi_common.result_files import is_result
 from tests.ensembles.helpers.read_files import models_in, refusal_of, report_on, vote_on
 

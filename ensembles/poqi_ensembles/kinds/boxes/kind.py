@@ -11,7 +11,7 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_common.output import AGREEING_MODELS
+from poqi_common.file_kinds import AGREEING_MODELS
 from poqi_common.terminal import fitted
 from poqi_common.words import counted
 from poqi_core.messages.prediction import ABSTAINS

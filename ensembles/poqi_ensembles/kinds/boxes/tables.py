@@ -13,7 +13,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from poqi_common.output import AGREEING_MODELS
+from poqi_common.file_kinds import AGREEING_MODELS
 from poqi_core.protocols.rules import most_faults
 from poqi_ensembles.formats.cells import to_numbers
 from poqi_ensembles.formats.table import Column, Table

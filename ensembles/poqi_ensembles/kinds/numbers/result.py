@@ -8,8 +8,8 @@ from typing import TYPE_CHECKING
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.file_kinds import AGREED_NUMBERS
 from poqi_common.fitted_tables import table_of_first_models
-from poqi_common.output import AGREED_NUMBERS
 from poqi_common.words import counted, inflected
 from poqi_ensembles.agreement.export import PAGES, Columns, Results, keys_beside, save
 from poqi_ensembles.agreement.vote import describe_edited_vote
@@ -93,7 +93,7 @@ class AgreedNumbers:
         return make_frame(package, self.samples, self._columns())
 
     def save(self, path: str | Path) -> None:
-        """Write the table of :meth:`to_frame` and the key columns, overwriting any existing file.
+        """Write the table of :meth:`to_frame` and the key columns; only such a table is replaced.
 
         Args:
             path: the file, whose name ends in ``.csv``, ``.tsv``, ``.json``, ``.jsonl`` or
