@@ -5,7 +5,6 @@ import sys
 import traceback
 from collections.abc import Callable
 from contextlib import redirect_stdout, suppress
-from hashlib import sha256
 from pathlib import Path
 from types import ModuleType
 from typing import TYPE_CHECKING, BinaryIO, TypeAlias
@@ -13,7 +12,6 @@ from typing import TYPE_CHECKING, BinaryIO, TypeAlias
 import poqi_traces
 from poqi_checker.system import ModelError
 from poqi_common.errors import CommandError
-from poqi_common.fileio import cache_folder
 from poqi_common.output import STANDARD_STREAM
 from poqi_common.progress import TaskProgress
 from poqi_core.runs.possible_events import DepartureError
@@ -165,19 +163,7 @@ def load_protocol(name: str) -> Own:
     if not wanted and len({id(value) for value in found.values()}) > 1:
         names = " or ".join(f"{file}:{variable}" for variable in found)
         raise CommandError(f"{file} has several protocols; name one of them: {names}")
-    if not Path(file).resolve().is_relative_to(Path.cwd()):
-        with suppress(OSError, RuntimeError):  # Without the mark, its traces need --protocol.
-            mark_of_trust(Path(file)).mkdir(parents=True, exist_ok=True)
     return found[wanted] if wanted else next(iter(found.values()))
-
-
-def mark_of_trust(file: Path) -> Path:
-    """Return a path that exists if the user has run the protocol in ``file`` on this machine.
-
-    Raises:
-        RuntimeError: the user has no home folder.
-    """
-    return cache_folder() / "protocols" / sha256(bytes(file.resolve())).hexdigest()
 
 
 def list_modules_of_files() -> list[ModuleType]:

@@ -6,11 +6,10 @@ Examples:
   poqi explore -n 4 -f 1 --predictions '?AAB' --reading check_final=no
   poqi explore -n 4 -f 1 --predictions ABCA --network rounds
 
-The page can be opened only on this machine.  Ctrl-C ends the command.
+The page can be opened only on this machine, with the secret in the printed address.  Ctrl-C ends
+the command.
 
-A custom protocol is code.  For its trace, this runs the Python file that the trace names, if the
-file is seen to define a protocol, and is in the working folder, beside the trace, or one that you
-have run before.
+A custom protocol is code, and a trace never runs it unasked: name its file with --protocol.
 """
 
 import argparse

@@ -10,9 +10,7 @@ another property.  Honest nodes also take the steps that other rules need.  The 
 this one run still violates the property, or where it diverges and how it ends.  After an edit of
 poqi_core or of a custom protocol, the replay says that too.
 
-A custom protocol is code.  For its trace, this runs the Python file that the trace names, if the
-file is seen to define a protocol, and is in the working folder, beside the trace, or one that you
-have run before.
+A custom protocol is code, and a trace never runs it unasked: name its file with --protocol.
 
 Exit status: 0 the run still violates the property, 1 it does not, 2 the file is not a recorded run,
 3 unknown; for several files, the highest.  A run without a violation has 0 if it is the same, and 1

@@ -8,5 +8,5 @@ def add_protocol_file_option(parser: argparse.ArgumentParser) -> None:
     parser.add_argument(
         "--protocol",
         metavar="FILE.py",
-        help="run this custom protocol, not the one that the trace names",
+        help="file of the custom protocol whose run the trace is",
     )

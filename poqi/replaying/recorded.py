@@ -1,12 +1,10 @@
 """A recorded run of any protocol: show, replay or shorten it, and find the code that it needs.
 
-A trace can come from a stranger, and names a Python file.  That file is run only if it lies in the
-working folder or beside the trace, or the user has run it before, and if its source shows that it
-defines a protocol.
+A trace can come from a stranger, and names a Python file.  Only a file that the user names is run.
 """
 
-import ast
-import re
+import os
+import shlex
 import sys
 from abc import ABC, abstractmethod
 from collections.abc import Iterator
@@ -23,17 +21,12 @@ from poqi_checker.system import ModelError
 from poqi_common.core_edits import list_edit_fields
 from poqi_common.errors import CommandError, Exit
 from poqi_common.output import STANDARD_STREAM
-from poqi_common.terminal import fitted, print_message
+from poqi_common.terminal import fitted
 from poqi_core.runs.possible_events import DepartureError
 from poqi_traces import OwnTrace
 from poqi_traces.itf.file import read_any
 from poqi_traces.ongoing import CorrectedVerdictError
 from poqi_traces.text.titles import violated_in_words
-
-_MAKER = re.compile(
-    r"(poqi|poqi_checker|poqi_custom|checker)(\.\w+)*\.(Protocol|Model|examples\.\w+\.model)"
-)
-"""The full names of what creates a protocol when it is called."""
 
 
 def refuse_protocol_file(protocol: str | None) -> None:
@@ -245,15 +238,25 @@ class RecordedOwnRun(RecordedRun):
         """The protocol, whose file is run when this is first read.
 
         Raises:
-            CommandError: there is no such protocol, or its file may not be run without being named.
+            CommandError: there is no such protocol, or the user has not named its file.
         """
         from poqi.checking.members import CHANGE_OF_MEMBERS, find_model  # Slow to import.
 
         if self._chosen is None and self.protocol.startswith(CHANGE_OF_MEMBERS):
             return find_model(self.name, self.trace)
-        self.protocol = self._chosen or _named_by(self.name, self.trace)
-        print_message(f"running the protocol in {self.protocol}", sys.stderr)
-        return loading.load_protocol(self.protocol)
+        if self._chosen is None:
+            raise CommandError(
+                f"{self.name} is a run of a custom protocol, which is code; nothing was run.  If "
+                f"you trust its file, add --protocol {shlex.quote(self._find_file())}"
+            )
+        return loading.load_protocol(self._chosen)
+
+    def _find_file(self) -> str:
+        """Return the protocol that the trace names, as it is found from the working folder."""
+        file, ending, variable = self.protocol.rpartition(".py")
+        named, beside = Path(file + ending), Path(self.name).parent
+        places = filter(os.path.isfile, (named, beside / named, beside / named.name))
+        return f"{next(places, named)}{variable}" if ending else "FILE.py"
 
     def replay(self) -> None:
         """Take the same steps again, and compare their texts."""
@@ -286,79 +289,3 @@ def read_text_of_run(text: str) -> RecordedRun:
     if isinstance(trace, OwnTrace):
         return RecordedOwnRun(name, trace, None)
     return RecordedPoqiRun(name, trace)
-
-
-def _named_by(name: str, trace: OwnTrace) -> str:
-    """Return the file that ``trace`` names, as ``FILE.py`` or ``FILE.py:VARIABLE``.
-
-    Raises:
-        CommandError: the file is missing, is elsewhere, or is not seen to define a protocol.
-    """
-    parts = re.fullmatch(r"(.*\.py)(:\w+)?", trace.protocol)
-    files = [] if parts is None else list(_nearby(Path(parts[1]), Path(name).parent))
-    for file in files:
-        if parts is not None and defines_protocol(file):
-            return f"{file}{parts[2] or ''}"
-    why = "is neither in the working folder nor beside the trace"
-    if files:
-        why = "is not seen to define a protocol, as protocol = Protocol([...]) does"
-    raise CommandError(
-        f"{name} is a run of {trace.protocol}, which {why}; nothing was run.  A protocol is code: "
-        "if you trust the file, name it with --protocol FILE.py"
-    )
-
-
-def _nearby(named: Path, beside: Path) -> Iterator[Path]:
-    """Yield the files that ``named`` can mean, from the working folder or from ``beside``.
-
-    A file outside these folders counts only if the user has run it before.
-    """
-    places = [(Path(), named), (beside, Path(named.name))]
-    if not named.is_absolute():
-        places.insert(1, (beside, named))
-    for folder, path in places:
-        file = folder / path
-        try:
-            is_inside = file.resolve().is_relative_to(folder.resolve())
-            if file.is_file() and (is_inside or loading.mark_of_trust(file).exists()):
-                yield file
-        except (OSError, RuntimeError, ValueError):  # Such as a name that is too long.
-            continue
-
-
-def defines_protocol(file: Path) -> bool:
-    """Return whether the source in ``file`` assigns a protocol to a global variable.
-
-    The file is only read.  The protocol may be built by a function of the same file.
-    """
-    try:
-        module = ast.parse(file.read_bytes())
-    except (OSError, SyntaxError, ValueError, RecursionError):
-        return False
-    imported, functions = dict[str, str](), dict[str, ast.FunctionDef]()
-    values = list[ast.expr]()
-    waiting = list[ast.AST](module.body)
-    while waiting:
-        match node := waiting.pop():
-            case ast.Import(names):
-                imported |= {one.asname: one.name for one in names if one.asname}
-            case ast.ImportFrom(str(source), names):
-                imported |= {one.asname or one.name: f"{source}.{one.name}" for one in names}
-                if source == "poqi" and names[0].name == "*":
-                    imported["Protocol"] = "poqi.Protocol"
-            case ast.FunctionDef():
-                functions[node.name] = node
-            case ast.Assign(value=value) | ast.AnnAssign(value=ast.expr() as value):
-                values.append(value)
-            case ast.If() | ast.Try() | ast.With():
-                waiting += node.body + getattr(node, "orelse", [])
-    waiting += values
-    while waiting:
-        for call in ast.walk(waiting.pop()):
-            if isinstance(call, ast.Call):
-                first, dot, rest = ast.unparse(call.func).partition("[")[0].partition(".")
-                if _MAKER.fullmatch(imported.get(first, first) + dot + rest):
-                    return True
-                if first in functions:
-                    waiting.append(functions.pop(first))
-    return False

@@ -113,7 +113,8 @@ def test_a_violation_of_todays_validity_keeps_its_name():
 def test_a_run_whose_verdict_was_corrected_says_so(name, reason, capsys, monkeypatch):
     monkeypatch.chdir(HERE / RELEASE_0_9)
     monkeypatch.setattr(sys, "dont_write_bytecode", True)
-    assert main(["trace", "replay", f"{name}.itf.json"]) == 3
+    protocol = ["--protocol", "echo.py"] if name == "echo" else []
+    assert main(["trace", "replay", f"{name}.itf.json", *protocol]) == 3
     said = " ".join(capsys.readouterr().out.split())
     assert reason in said
     assert "that verdict was corrected" in said

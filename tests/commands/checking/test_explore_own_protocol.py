@@ -84,9 +84,10 @@ def test_a_walk_that_breaks_something_becomes_a_counterexample(
         walk = explorer.choose(*steps, 'receives "key"')
         assert "<strong>two keys is violated</strong>" in explorer.get(f"/?walk={walk}")[1]
         Path("walk.itf.json").write_text(explorer.file(walk))
-    assert main(["trace", "shrink", "walk.itf.json", "-o", "short.itf.json"]) == 0
+    named = "--protocol", "keys.py"
+    assert main(["trace", "shrink", "walk.itf.json", "-o", "short.itf.json", *named]) == 0
     assert "two keys is violated in 3 steps" in capsys.readouterr().out
-    with exploring("walk.itf.json") as again:
+    with exploring("walk.itf.json", *named) as again:
         assert "After 4 steps" in again.get("/")[1]
         assert "two keys is violated" in again.page("4")
         assert "two keys is violated" not in again.page("3")

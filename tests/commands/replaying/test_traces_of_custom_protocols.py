@@ -58,10 +58,9 @@ def test_the_report_points_to_the_run_only_if_it_is_in_a_file(poqi) -> None:
 
 
 @pytest.mark.slow
-def test_a_replay_names_the_file_that_it_runs_and_sees_an_edit(poqi) -> None:
+def test_a_replay_runs_the_named_file_and_sees_an_edit(poqi) -> None:
     poqi("check lamp.py --trace run.json")
-    status, _, err = poqi("trace replay run.json")
-    assert (status, err.startswith("running the protocol in lamp.py")) == (0, True)
+    assert poqi("trace replay run.json --protocol lamp.py")[0] == 0
     Path("green.py").write_text(PROTOCOL.replace('"red"', '"green"'))
     status, out, _ = poqi("trace replay run.json --protocol green.py")
     assert (status, "step 1" in out) == (0, True)
@@ -104,5 +103,5 @@ def test_an_edit_that_only_delays_a_deadlock_leaves_it(poqi) -> None:
 def test_a_terminal_gets_the_shorter_run_as_text(poqi, monkeypatch) -> None:
     poqi("check lamp.py --trace run.json")
     monkeypatch.setattr(sys.stdout, "isatty", lambda: True)
-    status, out, _ = poqi("trace shrink run.json")
+    status, out, _ = poqi("trace shrink run.json --protocol lamp.py")
     assert (status, "lights" in out, "#meta" in out) == (0, True, False)
