@@ -26,9 +26,11 @@ def main(arguments: Sequence[str]) -> int:
     from poqi.commands import FAMILIES
     from poqi_common.progress import progress_times
     from poqi_common.terminal import print_message
+    from poqi_common.words import without_passwords
 
     progress_times.begin()
-    program = " ".join(["poqi", *arguments[: 2 if arguments and arguments[0] in FAMILIES else 1]])
+    name = arguments[: 2 if arguments and arguments[0] in FAMILIES else 1]
+    program = " ".join(["poqi", *map(without_passwords, name)])
     before, words = IN_COMMAND.set(True), COMMAND.set((*arguments,))
     try:
         run = prepare(arguments)

@@ -82,7 +82,14 @@ def known_models(operator: Operator) -> dict[int, str]:
     )
     # A model is code, so f liars must not be able to choose it.
     declared = dict(report for report, times in reports.items() if times > operator.cluster.faults)
-    return _setting(operator, lambda one: one.model) | declared
+    # Nodes report no keys, so a model that has one in its address is known only from a folder.
+    shown = _setting(operator, lambda one: without_passwords(one.model)) | declared
+    folders = {**operator.nodes(), **operator.originals}
+    return shown | {
+        number: folder.model
+        for number, folder in folders.items()
+        if without_passwords(folder.model) == shown.get(number)
+    }
 
 
 def model_of(operator: Operator, number: int) -> str:
@@ -93,8 +100,26 @@ def model_of(operator: Operator, number: int) -> str:
     fewest nodes run.
 
     Raises:
-        CommandError: the model cannot be inferred.
+        CommandError: the model cannot be inferred, or the values in its address are not known.
     """
+    return complete_model(_infer_model(operator, number), number)
+
+
+def complete_model(model: str, number: int) -> str:
+    """Return the model of node ``number``, unless it is only known as a node has reported it.
+
+    Raises:
+        CommandError: a value in its address is masked.
+    """
+    if "***" in model:
+        raise CommandError(
+            f"node {number} has the model {model}, whose hidden values are not known on this "
+            "machine; add --model MODEL"
+        )
+    return model
+
+
+def _infer_model(operator: Operator, number: int) -> str:
     known = known_models(operator)
     new = {_number(operator, node): node.file.model for node in operator.new_nodes().values()}
     if number in known | new:

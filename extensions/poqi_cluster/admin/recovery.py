@@ -13,10 +13,17 @@ from typing import NamedTuple
 
 from msgspec import structs
 
-from poqi_cluster.admin.backup import BACKUP_FILE, NodeBackup, last_state, read_backups
+from poqi_cluster.admin.backup import NodeBackup, last_state, read_backups
 from poqi_cluster.admin.folders import move_away, node_paths
 from poqi_cluster.admin.membership import Operator
-from poqi_cluster.admin.provision import create_node, known_limits, model_of, node_at, with_limits
+from poqi_cluster.admin.provision import (
+    complete_model,
+    create_node,
+    known_limits,
+    model_of,
+    node_at,
+    with_limits,
+)
 from poqi_cluster.auth import TOKEN_FILE, copy_clients, write_token
 from poqi_cluster.config import (
     CERTIFICATES_FILE,
@@ -53,6 +60,7 @@ from poqi_cluster.storage.lock import lock_folder
 from poqi_cluster.storage.outdated import UnprovedMarkError
 from poqi_cluster.storage.records import MessageEntry
 from poqi_common.errors import CommandError
+from poqi_common.file_kinds import BACKUP_FILE
 from poqi_common.ownership import inherit_owner
 from poqi_core.protocols.rules import most_faults
 
@@ -131,7 +139,8 @@ def recover(folder: Path, model: str | None, without: Collection[int]) -> Recove
         if number in restored:
             member = _restore(operator, number, restored[number], backups[restored[number]], limits)
         elif number not in states:
-            its_model = model or models.get(number) or model_of(operator, number)
+            stored = model or complete_model(models.get(number, ""), number)
+            its_model = stored or model_of(operator, number)
             path, member = create_node(operator, number, member.host, its_model)
             write_node_file(path, with_limits(read_node_file(path), limits))
             copy_clients(restored.values(), path)

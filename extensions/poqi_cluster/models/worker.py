@@ -195,13 +195,14 @@ def _classifier(
     """
     os.environ[MODEL_SECONDS] = str(seconds)
     function = load_model(model, RunOptions(classes), waits=True)
+    name = without_passwords(model)
     if function.kind == "texts" and not classes:
         raise ClusterError("a chat model chooses among classes; create the cluster with --classes")
     if function.kind in ("numbers", "multilabel") and function.classes:
         raise ClusterError(
-            f"the model {model} gives several numbers or tags, but a node has one vote"
+            f"the model {name} gives several numbers or tags, but a node has one vote"
         )
-    own = _labels_of_scores(model, function, classes) if function.classes else ()
+    own = _labels_of_scores(name, function, classes) if function.classes else ()
 
     def classify(inputs: Inputs) -> ModelAnswer:
         answer = function(values_of(inputs))
@@ -290,12 +291,8 @@ class ModelProcess(FunctionProcess[Inputs, ModelAnswer]):
                 classes.
         """
         load_it = partial(_classifier, model, tuple(classes), decimals, seconds)
-        super().__init__(
-            f"the model {without_passwords(model)}",
-            seconds,
-            partial(with_digest, model, load_it),
-            _LOADING,
-        )
+        title = f"the model {without_passwords(model)}"
+        super().__init__(title, seconds, partial(with_digest, model, load_it), _LOADING)
         self.name = model
         self._latest = _LatestLoad()
 

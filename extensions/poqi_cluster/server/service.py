@@ -66,7 +66,7 @@ class Service:
             self.node.status(),
             problems=tuple(self.detector.problems.values()),
             release=__version__,
-            model=self._model.name,
+            model=without_passwords(self._model.name),
             listen=folder.listen,
             listen_http=folder.listen_http,
             named_clients=len(self.clients.known.keys() - {""}),

@@ -72,7 +72,7 @@ def run(arguments: argparse.Namespace) -> int:
                 if status.model:
                     digest = status.model_digest
                     digest = digest and f" ({kind_of_digest(digest)} {digest[:12]})"
-                    model = without_passwords(status.model)
+                    model = without_passwords(status.model)  # An earlier release sends it whole.
                     print_message(f"        model {model}{digest}; lag {status.lag}")
                 if status.history and status.history.origin:
                     print_message(f"        {_history_line(status.history)}")

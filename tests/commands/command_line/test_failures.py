@@ -119,3 +119,15 @@ def test_a_closed_standard_input_is_no_trace() -> None:
     )
     assert ended.returncode == 2
     assert ended.stderr == "poqi show: the standard input is closed; name a file\n"
+
+
+@pytest.mark.parametrize("words", [[], ["evaluate"], ["evaluate", "--samples"]])
+def test_a_misplaced_address_is_quoted_without_its_key(words: list[str], capsys) -> None:
+    assert main([*words, "http://127.0.0.1:9/v1?token=MADEUP"]) == 2
+    assert "MADEUP" not in capsys.readouterr().err
+
+
+def test_a_bug_report_has_no_key(monkeypatch, capsys) -> None:
+    monkeypatch.setattr("poqi.commands.evaluate.run", lambda _: 1 / 0)
+    assert main(["evaluate", "--model", "http://127.0.0.1:9/v1?token=MADEUP"]) == 4
+    assert "MADEUP" not in capsys.readouterr().err

@@ -52,3 +52,11 @@ def verified(folder, certificate, inputs):
     report = json.loads(printed)
     assert status == (0 if report["proved"] else 1)
     return report
+
+
+def change_settings(folder, **settings):
+    lines = (
+        f"{name} = {json.dumps(value)}\n"
+        for name, value in (settings_of(folder) | settings).items()
+    )
+    (folder / "node.toml").write_text("".join(lines), encoding="utf-8")

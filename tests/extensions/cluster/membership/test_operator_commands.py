@@ -17,7 +17,13 @@ from poqi_cluster.errors import ClusterError
 from poqi_cluster.inputs import request_of
 from poqi_cluster.network.tls import client_context
 from poqi_cluster.node import replies
-from tests.extensions.cluster.helpers.cluster_folders import description_in, public_key, settings_of
+from poqi_common.errors import CommandError
+from tests.extensions.cluster.helpers.cluster_folders import (
+    change_settings,
+    description_in,
+    public_key,
+    settings_of,
+)
 from tests.extensions.cluster.helpers.cluster_world import PATIENCE, free_port, inputs
 from tests.extensions.cluster.helpers.new_members import begun
 from tests.extensions.cluster.helpers.operators import run_with_operators
@@ -155,3 +161,22 @@ def test_a_new_node_gets_the_model_that_fewest_others_have(tmp_path):
     models = [f"poqi_cluster.example_models:{name}" for name in names]
     create(tmp_path / "lab", ["127.0.0.1"] * 4, models, 1, (), free_port(8))
     assert model_of(Operator(tmp_path / "lab"), 4) == "poqi_cluster.example_models:kernel"
+
+
+@pytest.mark.slow  # Runs real nodes.
+def test_a_key_in_the_address_of_a_model_stays_in_the_folder_of_its_node(tmp_path, capsys):
+    model = "http://127.0.0.1:9/v2/models/m?token=MADEUP"  # No node loads it.
+
+    async def scenario(operators):
+        lab, folder = operators.lab, operators.lab.folder
+        for number in range(4):
+            change_settings(folder / f"node{number}", model=model)
+            lab.models[number].name = model
+        assert "MADEUP" not in await operators.run("status", folder, "--json", status=None)
+        shutil.copytree(folder, away := tmp_path / "away", ignore=shutil.ignore_patterns("node*"))
+        with pytest.raises(CommandError, match="--model"):
+            await asyncio.to_thread(lambda: model_of(Operator(away), 2))
+        assert "MADEUP" not in await operators.run("add", folder, "--model", model)
+        assert await asyncio.to_thread(lambda: model_of(Operator(folder), 0)) == model
+
+    run_with_operators(tmp_path, capsys, scenario)

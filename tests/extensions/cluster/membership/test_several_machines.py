@@ -1,7 +1,6 @@
 """Operating a cluster whose nodes run from folders of their own, apart from ``lab``."""
 
 import asyncio
-import json
 import shutil
 import tarfile
 
@@ -15,6 +14,7 @@ from poqi_cluster.admin.supervisor import update_members
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.monitoring.metrics import Counts, NodeStatus
 from tests.extensions.cluster.helpers.cluster_folders import (
+    change_settings,
     create_cluster,
     description_in,
     public_key,
@@ -24,14 +24,6 @@ from tests.extensions.cluster.helpers.cluster_folders import (
 from tests.extensions.cluster.helpers.cluster_world import free_port, inputs
 from tests.extensions.cluster.helpers.new_members import begun
 from tests.extensions.cluster.helpers.operators import run_on_machines, run_with_operators
-
-
-def change_settings(folder, **settings):
-    lines = (
-        f"{name} = {json.dumps(value)}\n"
-        for name, value in (settings_of(folder) | settings).items()
-    )
-    (folder / "node.toml").write_text("".join(lines), encoding="utf-8")
 
 
 def has_private_key(folder, node):
