@@ -158,13 +158,14 @@ class Witnesses:
         return str(names[sample] if names else sample)
 
     def number_of(self, name: Hashable) -> int:
-        """Return the position of the sample that has this name, or this number if none has names.
+        """Return the position of the sample that has this name, or else this number.
 
         Raises:
             DataError: no sample with a true label has this name, or several do.
         """
         samples = range(self._scenario.outputs.samples)
         found = [sample for sample in samples if self.name_of(sample) == str(name)]
+        found = found or [sample for sample in samples if str(sample) == str(name)]
         if len(found) != 1:
             raise DataError(
                 f"{len(found) or 'no'} samples with a true label are called {str(name)!r}; the "

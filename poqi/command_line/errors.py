@@ -4,10 +4,12 @@ import errno
 import sys
 from collections.abc import Iterator, Sequence
 
+from poqi_common.core_release import blame_other_release
 from poqi_common.errors import CommandError, Exit, FileMemoryError, install_hint
+from poqi_common.words import without_passwords
 
-_DISK = (errno.ENOSPC, errno.EDQUOT, errno.EIO)
-"""Values of ``errno`` that indicate a full or failing disk."""
+_DISK = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG, errno.EIO)
+"""Values of ``errno`` that indicate a full or failing disk, or a file that it cannot hold."""
 
 
 def status_of(error: CommandError) -> Exit:
@@ -108,6 +110,8 @@ def failure(error: BaseException, arguments: Sequence[str]) -> tuple[str, Exit]:
     codec = sys.modules.get("poqi_traces.itf.codec")
     if codec is not None and isinstance(error, codec.UnstorableError):
         return str(error), Exit.MISUSE
+    if other := blame_other_release(error):
+        return other, Exit.MISUSE
     outcome_types = sys.modules.get("poqi_traces.outcome_types")
     if outcome_types is not None and (wrong := outcome_types.blame_outcome(error)):
         return str(wrong), Exit.MISUSE
@@ -157,14 +161,12 @@ def _failed(error: BaseException, arguments: Sequence[str]) -> str:
     from pathlib import Path
     from shlex import join
 
-    from poqi_common.words import without_passwords
-
     frame = traceback.extract_tb(error.__traceback__)[-1]
-    message = " ".join(str(error).split())
+    message = without_passwords(" ".join(str(error).split()))
     return (
         f"internal error: {type(error).__name__}: {message} ({Path(frame.filename).name}, line "
         f"{frame.lineno}); please report it with the command that reproduces it: "
-        f"{without_passwords(join(['poqi', *arguments]))}"
+        f"{join(['poqi', *map(without_passwords, arguments)])}"
     )
 
 

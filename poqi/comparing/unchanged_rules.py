@@ -6,12 +6,13 @@ import shutil
 import subprocess
 import tarfile
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from pathlib import Path
 
 import poqi_core
 from poqi_common.arguments import spell_argument
 from poqi_common.core_edits import have_same_rules
+from poqi_common.core_release import release_of
 from poqi_common.errors import CommandError
 from poqi_common.temporary_folder import temporary_folder
 from poqi_core.version import __version__
@@ -24,8 +25,6 @@ _PACKAGES = ("", "checker", "traces", "runner", "ensembles", "extensions", "clus
 
 _PATH = re.compile(r" \([^()]*\.py(, line \d+)?\)")
 """The place of an exception, which is in a temporary folder or in the checker."""
-
-_VERSION = re.compile(r'^__version__ = "(.+)"', re.MULTILINE)
 
 
 def names_same_rules(named: str | None) -> bool:
@@ -41,10 +40,8 @@ def is_core(folder: Path) -> bool:
 
 def describe_unfit_core(name: str, core: Path, error: str) -> str:
     """Say that this release cannot run the folder ``core``, with which it has raised ``error``."""
-    release = None
-    with suppress(OSError, ValueError):
-        release = _VERSION.search((core / "version.py").read_text(encoding="utf-8"))
-    origin = f", the core of PoQI {release[1]}" if release and release[1] != __version__ else ""
+    release = release_of(core)
+    origin = f", the core of PoQI {release}" if release and release != __version__ else ""
     return f"PoQI {__version__} cannot run {name}{origin} ({_PATH.sub('', error)})"
 
 

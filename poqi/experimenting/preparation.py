@@ -7,7 +7,7 @@ from itertools import filterfalse
 from poqi.evaluating.inputs import load_labelled_answers
 from poqi.evaluating.node_order import warnings_about_order
 from poqi.evaluating.voters import Voters
-from poqi.evaluating.votes import warnings_about_missing_votes
+from poqi.evaluating.votes import warnings_about_long_simulation, warnings_about_missing_votes
 from poqi.experimenting.other_core import run_on_unchanged_rules
 from poqi.experimenting.request import ExperimentRequest
 from poqi.experimenting.running import CoreResults, check_protocol, run_methods
@@ -17,6 +17,7 @@ from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
 from poqi_common.resources import cores
 from poqi_common.temporary_folder import temporary_folder
+from poqi_common.words import counted, joined
 from poqi_ensembles.experiments.caveats import (
     decide_without_liars,
     warn_of_design,
@@ -68,6 +69,7 @@ def conduct_experiment(
         warnings += warnings_about_order(request.source, reading)
     warnings += warn_of_repeated_samples(reading)
     warnings += warn_of_design(ensemble, design)
+    warnings += _warn_of_time(reading, ensemble, design)
     for warning in dict.fromkeys(warnings):
         warn(warning)
     workers = request.workers or cores()
@@ -77,6 +79,27 @@ def conduct_experiment(
         warn(warning)
     advice = advise_on_liars(request, design, ensemble, source_options)
     return reading, replace(result, advice=advice, label_match=reading.label_match)
+
+
+def _warn_of_time(reading: LoadedAnswers, ensemble: Ensemble, design: Design) -> list[str]:
+    """Return a warning if the simulations can take minutes, by the measure of ``poqi evaluate``."""
+    slow = []
+    for method in design.methods:
+        if (protocol := find_protocol(method)) is None:
+            continue
+        simulated = [one for one in design.placements if not protocol.is_counted(ensemble, one)]
+        runs = sum(len(design.attackers) * design.seeds if liars else 1 for liars in simulated)
+        rules = protocol.make_rules(ensemble, max(simulated, key=len, default=()))
+        samples = runs * ensemble.outputs.samples
+        if any(warnings_about_long_simulation(reading, rules._replace(simulate=True), samples)):
+            slow.append(method.title)
+    if not slow:
+        return []
+    return [
+        f"{joined(slow)}: simulating the messages of {counted(ensemble.outputs.nodes, 'model')} "
+        f"for {counted(ensemble.outputs.samples, 'sample')} can take minutes or hours; try fewer "
+        f"{spell_argument('samples')} first"
+    ]
 
 
 def _run_on_each_core(

@@ -25,6 +25,7 @@ from poqi_common.errors import CommandError, Exit
 from poqi_common.terminal import print_message
 from poqi_common.words import counted
 from poqi_core.messages.message_limits import LARGEST_NUMBER
+from poqi_traces.itf.file import MOST_NODES
 
 
 def configure(parser: argparse.ArgumentParser) -> None:
@@ -32,9 +33,9 @@ def configure(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("folder", type=Path, metavar="FOLDER", help="folder to create")
     parser.add_argument(
         "--nodes",
-        type=whole_number_from(1),
+        type=whole_number_from(1, MOST_NODES),
         metavar="N",
-        help=f"number of nodes on this machine (default: {NODES})",
+        help=f"number of nodes on this machine, up to {MOST_NODES:,} (default: {NODES})",
     )
     parser.add_argument(
         "--model",

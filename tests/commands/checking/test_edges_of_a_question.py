@@ -20,13 +20,14 @@ def test_the_largest_number_is_taken_and_the_next_is_refused() -> None:
         check_integer("seeds", 1001, 1, 1000)
 
 
-def test_liars_in_a_search_have_at_most_100_000_labels() -> None:
+def test_liars_have_at_most_100_000_labels() -> None:
     assert (
         Question(4, 1, adversary_labels=100_000, network="asynchronous", samples=1).adversary_labels
         == 100_000
     )
-    with pytest.raises(QuestionError, match="at most 100,000 in a search"):
-        Question(4, 1, adversary_labels=100_001, network="asynchronous", samples=1)
+    for drawn in False, True:
+        with pytest.raises(QuestionError, match="at most 100,000"):
+            Question(4, 1, adversary_labels=100_001, network="asynchronous", drawn=drawn)
 
 
 @pytest.mark.slow_after_first
