@@ -455,6 +455,11 @@ class _Reader:
             flat = Coded.joined([Coded(one.values, one.codes.T.ravel()) for one in named])
             return Coded(flat.values, flat.codes.reshape(-1, count).T)
         if of_rows is None and width and scores.shape[1] == 1:
+            if width > count:
+                raise DataError(
+                    f"width={width} asks for more rows for one sample than {self._table.path} has "
+                    f"({count:,}); give the number of classes as the width"
+                )
             return Coded(range(width), np.arange(count) % width)
         return of_rows
 
