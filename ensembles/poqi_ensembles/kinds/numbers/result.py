@@ -93,7 +93,7 @@ class AgreedNumbers:
         return make_frame(package, self.samples, self._columns())
 
     def save(self, path: str | Path) -> None:
-        """Write the table of :meth:`to_frame` and the key columns; only such a table is replaced.
+        """Write the table of :meth:`to_frame` and the key columns, overwriting any existing file.
 
         Args:
             path: the file, whose name ends in ``.csv``, ``.tsv``, ``.json``, ``.jsonl`` or
