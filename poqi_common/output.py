@@ -1,6 +1,6 @@
 """Output files: check paths and write results.
 
-Writes are atomic.  An existing file is replaced only if it is empty, or is of the very kind that is
+Writes are atomic.  A command replaces a file only if it is empty, or is of the very kind that is
 being written and has nothing that PoQI would not write.  A write-protected file is never replaced.
 """
 
@@ -89,19 +89,23 @@ def _read_kind(path: Path) -> FileKind:
         return kind_of(file)
 
 
+def _check_is_unprotected(path: Path) -> None:
+    """Raise ``PermissionError`` for a write-protected file; its bits count for root as well."""
+    if _is_stream(path) or not path.exists():
+        return
+    if not path.stat().st_mode & 0o222 or not os.access(path, os.W_OK):
+        advice = "allow writing with chmod u+w, or name another file"
+        raise PermissionError(errno.EACCES, f"it is write-protected; {advice}", str(path))
+
+
 def _check_nothing_is_lost(path: Path, kind: FileKind, content: bytes | None) -> None:
     """Check that ``content``, which is of this ``kind``, may take the place of what ``path`` has.
 
     Raises:
-        OSError: it may not, or the file cannot be read.
+        CommandError: it may not.
+        OSError: the file cannot be read.
     """
-    if _is_stream(path) or not path.exists():
-        return
-    # Root may write to any file, so its bits count as well.
-    if not path.stat().st_mode & 0o222 or not os.access(path, os.W_OK):
-        advice = "allow writing with chmod u+w, or name another file"
-        raise PermissionError(errno.EACCES, f"it is write-protected; {advice}", str(path))
-    if not path.stat().st_size:
+    if not path.exists() or not path.stat().st_size:
         return
     existing = _read_kind(path)
     if not existing:
@@ -112,7 +116,7 @@ def _check_nothing_is_lost(path: Path, kind: FileKind, content: bytes | None) ->
         reason = f"it has {addition}, which would be lost"
     else:
         return
-    raise FileExistsError(errno.EEXIST, f"{reason}; remove it, or name another file", str(path))
+    raise CommandError(f"cannot write {path}: {reason}; remove it, or name another file")
 
 
 def check_writable(path: Path | None, kind: FileKind = _REPORTS) -> None:
@@ -140,6 +144,7 @@ def _check(path: Path | None, kind: FileKind, content: bytes | None) -> None:
         raise CommandError(f"cannot write {path}: you have no write permission for its folder")
     try:
         _check_is_no_input(path, kind)
+        _check_is_unprotected(path)
         _check_nothing_is_lost(path, kind, content)
     except OSError as error:
         raise CommandError(f"cannot write {path}: {error.strerror}") from None
@@ -191,15 +196,13 @@ def write_result(path: Path, content: str | bytes) -> None:
 
 
 def save_result(path: Path, content: str | bytes) -> None:
-    """Write a result for a method ``save``, under the same rules as a command.
+    """Write a result for a method ``save``, which is documented to overwrite any file.
 
     Raises:
-        OSError: the file cannot be written, or something would be lost with it.  An existing file
-            is left unchanged.
+        OSError: the file is write-protected, or cannot be written.  It is left unchanged.
     """
-    data, kind = _finish(content)
-    _check_nothing_is_lost(path, kind, data)
-    write_file(path, data)
+    _check_is_unprotected(path)
+    write_file(path, _finish(content)[0])
 
 
 def _finish(content: str | bytes) -> tuple[bytes, FileKind]:

@@ -72,7 +72,6 @@ def test_names_of_models_and_tags_replace_no_column(tmp_path: Path) -> None:
     saved = dict(zip(*rows_in(path), strict=True))
     assert [saved[name] for name in names] == ["cat", "cat", "0", "False"]
     assert saved["agreed_label (model) (model)"] == "dog"
-    path = tmp_path / "tags.csv"
     poqi.agree([np.array([{"sample"}])] * 4, samples=["a.wav"]).save(path)
     assert rows_in(path) == [["sample", "agreed_labels", "sample (tag)"], ["a.wav", "sample", "1"]]
     numbers = poqi.agree({"lowest": [9.0], "bob": [1.0], "eve": [1.0]}, kind="numbers")
@@ -101,13 +100,12 @@ def test_a_failing_disk_leaves_the_earlier_file(
     def fail(_: int) -> None:
         raise OSError("no space left")
 
-    poqi.agree([["ant", "bee"]] * 3).save(tmp_path / name)
-    earlier = (tmp_path / name).read_bytes()
+    (tmp_path / name).write_bytes(b"earlier")
     for flush in ("fsync", "fdatasync"):
         monkeypatch.setattr(os, flush, fail, raising=False)
     with pytest.raises(OSError, match="no space left"):
         poqi.agree(VOTES).save(tmp_path / name)
-    assert [path.read_bytes() for path in tmp_path.iterdir()] == [earlier]
+    assert [path.read_bytes() for path in tmp_path.iterdir()] == [b"earlier"]
 
 
 def keyed_votes(random: Random, role: str) -> tuple[pd.DataFrame, pd.DataFrame]:

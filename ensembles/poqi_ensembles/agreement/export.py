@@ -89,11 +89,11 @@ class Results(NamedTuple):
 
 
 def save(path: Path, results: Results) -> None:
-    """Write a result to a file, which it replaces only if that is such a result too.
+    """Write a result to a file, and replace any file of this name.
 
     Raises:
         ValueError: the result cannot be written in the format that the ending names.
-        OSError: the file cannot be written or replaced.  An existing file stays unchanged.
+        OSError: the file cannot be written.  An existing file stays unchanged.
     """
     warnings: list[str] = []
     save_result(path, serialized(path, results, warnings))

@@ -41,7 +41,7 @@ class Agreement(VoteFindings):
         return svg_of(self)
 
     def save(self, path: str | Path) -> None:
-        """Write the agreed answers or an image to a file; only such a result is replaced.
+        """Write the agreed answers or an image to a file, overwriting any existing file.
 
         The extension of ``path`` selects the content:
 

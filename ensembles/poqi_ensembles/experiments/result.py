@@ -92,7 +92,7 @@ class Experiment:
         return draw(self.rows, self.samples)
 
     def save(self, path: str | Path) -> None:
-        """Write the table or the figure to a file; only such a result is replaced.
+        """Write the table or the figure to a file, overwriting any existing file.
 
         The extension of ``path`` selects the content:
 

@@ -48,9 +48,9 @@ def run(arguments: argparse.Namespace) -> int:
     """Ask the nodes for the proof, check it, and write it."""
     path: Path = arguments.certificate
     out: Path = arguments.out or path.parent / f"{path.stem}.tlog-proof"
-    check_writable(out, FileKind.PROOF_OF_AN_ENTRY)
     if is_same_file(out, path):
         raise CommandError(f"the proof would replace {path}; name another file with --out")
+    check_writable(out, FileKind.PROOF_OF_AN_ENTRY)
     try:
         certificate = certificate_of(read_certificate(path))
     except CertificateError as error:

@@ -180,22 +180,28 @@ def test_a_command_keeps_the_column_of_a_user(tmp_path: Path, monkeypatch, capsy
     assert {row["review"] for row in csv.DictReader(io.StringIO(agreed.read_text()))} == {NOTE}
 
 
-def test_save_replaces_a_vote_of_other_models_or_tags_and_no_notes(tmp_path: Path) -> None:
-    random = Random(0)
-    for name, answer in ("labels.csv", str), ("tags.csv", lambda tag: {tag, "x"}):
+def test_a_saved_vote_of_other_models_or_tags_is_replaced_unless_it_has_notes(tmp_path) -> None:
+    random, path = Random(0), tmp_path / "agreed.csv"
+    for answer in str, lambda tag: {tag, "x"}:
+        tables = []
         for _ in range(5):
             classes = random.sample("abcdefg", 2)
             models = random.sample(["ann", "bob", "eve", "joe", "kim", "liz"], 4)
-            said = {
-                one: [*map(answer, [*classes, *random.choices(classes, k=4)])] for one in models
-            }
-            (result := poqi.agree(said)).save(path := tmp_path / name)
+            said = {one: [*classes, *random.choices(classes, k=4)] for one in models}
+            poqi.agree({one: [*map(answer, own)] for one, own in said.items()}).save(path)
+            tables.append(path.read_bytes())
+        assert all(is_replaced(path, old, tables[0]) for old in tables)
         frame = pd.read_csv(path)
         frame.insert(frame.shape[1] - 2, "mine", frame.iloc[:, 1])
-        frame.to_csv(path, index=False)
-        with pytest.raises(FileExistsError, match="mine"):
-            result.save(path)
-        assert "mine" in pd.read_csv(path)
+        assert not is_replaced(path, frame.to_csv(index=False).encode(), tables[0])
+
+
+def test_save_refuses_a_write_protected_file(tmp_path: Path) -> None:
+    (path := tmp_path / "agreed.csv").write_text(NOTE)
+    path.chmod(0o444)
+    with pytest.raises(PermissionError):
+        poqi.agree([["cat", "dog"]] * 3).save(path)
+    assert path.read_text() == NOTE
 
 
 def test_a_backup_replaces_no_other_archive(tmp_path: Path, monkeypatch, capsys) -> None:

@@ -596,7 +596,7 @@ def test_such_a_trace_replays_in_another_process(tmp_path: Path) -> None:
     (tmp_path / "odd.py").write_text(ODD)
     for command, status in (
         ("check odd.py --trace out.itf.json", 1),
-        ("trace replay out.itf.json", 0),
+        ("trace replay out.itf.json --protocol odd.py", 0),
     ):
         ran = subprocess.run([sys.executable, "-m", "poqi", *command.split()], cwd=tmp_path)
         assert ran.returncode == status

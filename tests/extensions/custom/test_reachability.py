@@ -124,7 +124,7 @@ def test_the_witness_is_saved_shown_and_replayed(tmp_path, monkeypatch, capsys) 
     assert "violat" not in printed
     assert "light: reached after 1 step" in poqi("show", "out.itf.json")
     assert json.loads(poqi("show", "out.itf.json", "--json"))["reached"] == "light"
-    assert "light is reached" in poqi("trace", "replay", "out.itf.json")
+    assert "light is reached" in poqi("trace", "replay", "out.itf.json", "--protocol", "lamp.py")
     poqi("trace", "replay", "out.itf.json", "--protocol", "dark.py", status=1)
     assert "violated, since no run gets there" in poqi("check", "dark.py", status=1)
 
