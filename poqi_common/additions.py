@@ -4,7 +4,9 @@ import csv
 import io
 import json
 import re
+import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
+from itertools import islice
 from typing import TypeAlias
 from zipfile import BadZipFile, ZipFile
 
@@ -75,6 +77,8 @@ def find_addition(kind: FileKind, old: bytes, new: bytes | None) -> str | None:
     ``new`` is the content that would replace it.  While that is not known, a table with columns of
     unknown names passes, since the user's models, keys and tags give columns their names.
     """
+    if old == new:
+        return None
     try:
         return next(_list_additions(kind, old, new), None)
     except (ValueError, TypeError, KeyError, RecursionError, csv.Error, BadZipFile):
@@ -177,16 +181,24 @@ def _read_table(content: bytes) -> _Table:
         names = dict.fromkeys(name for record in records for name in record)
         columns = {name: [dict(record).get(name) for record in records] for name in names}
     else:
-        limit = csv.field_size_limit(max(len(text), csv.field_size_limit()))
-        try:
-            rows = [*csv.reader(io.StringIO(text, newline=""), delimiter=separator_of(text))]
-        finally:
-            csv.field_size_limit(limit)
-        table = {name: cells for name, *cells in zip(*filter(None, rows), strict=True)}
-        if len(table) < len(rows[0]):
-            raise ValueError("two columns have one name")
-        return table
+        return _read_csv(text)
     return {
         name: ["" if cell is None else str(cell) for cell in cells]
         for name, cells in columns.items()
     }
+
+
+def _read_csv(text: str) -> _Table:
+    limit = csv.field_size_limit(max(len(text), csv.field_size_limit()))
+    try:
+        rows = filter(None, csv.reader(io.StringIO(text, newline=""), delimiter=separator_of(text)))
+        names = next(rows)
+        table: dict[str, list[str]] = {name: [] for name in names}
+        # Few rows at a time, and one copy of equal cells: a table can have millions of rows.
+        while some := [*islice(rows, 100)]:
+            # This fails for two columns of one name too.
+            for column, cells in zip(table.values(), zip(*some, strict=True), strict=True):
+                column.extend(map(sys.intern, cells))
+    finally:
+        csv.field_size_limit(limit)
+    return table
