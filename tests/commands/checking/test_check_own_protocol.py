@@ -212,20 +212,19 @@ def test_a_trace_is_shrunk_on_the_file_of_its_protocol(
     )
     file.write_text(PROTOCOL)
     monkeypatch.chdir(tmp_path)
+    shrink = ["trace", "shrink", str(trace), "--protocol", "lamp.py"]
     for name in ("on", "in the end"):
         assert main(["check", "lamp.py", "--property", name, "--trace", trace.name]) == 1
-        monkeypatch.chdir("/")
         capsys.readouterr()
-        assert main(["trace", "shrink", str(trace), "-o", str(short)]) == 0
+        assert main([*shrink, "-o", str(short)]) == 0
         assert f"{name} is violated in" in capsys.readouterr().out
         assert short.read_text() == trace.read_text()
-        monkeypatch.chdir(tmp_path)
     file.write_text(PROTOCOL.replace("switches", "burns"))
-    assert main(["trace", "shrink", str(trace)]) == 1
+    assert main(shrink) == 1
     assert "differs from lamp.py at step 1: light 0 does some" in capsys.readouterr().err
     file.write_text("raise SystemExit('run')")
-    assert main(["trace", "shrink", str(trace)]) == 2
-    assert "is not seen to define a protocol" in capsys.readouterr().err
+    assert main(shrink) == 2
+    assert "has no protocol" in capsys.readouterr().err
 
 
 @pytest.mark.parametrize(
