@@ -100,6 +100,7 @@ def test_mutated_files(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> No
         else:
             path.write_text(json.dumps(_with_another_part(json.loads(text), chance)))
         started = time.process_time()
+        Path(drawn).unlink(missing_ok=True)  # No command replaces a file of another kind.
         status = main([*chance.choice(commands), str(path)])
         assert time.process_time() - started < SLOWEST, seed
         out, err = capsys.readouterr()
