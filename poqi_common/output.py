@@ -90,10 +90,10 @@ def _read_kind(path: Path) -> FileKind:
 
 
 def _check_is_unprotected(path: Path) -> None:
-    """Raise ``PermissionError`` for a write-protected file; its bits count for root as well."""
+    """Raise ``PermissionError`` for a file that the user may not write, as ``cp`` would."""
     if _is_stream(path) or not path.exists():
         return
-    if not path.stat().st_mode & 0o222 or not os.access(path, os.W_OK):
+    if not os.access(path, os.W_OK):
         advice = "allow writing with chmod u+w, or name another file"
         raise PermissionError(errno.EACCES, f"it is write-protected; {advice}", str(path))
 

@@ -4,13 +4,19 @@ import os
 import signal
 import subprocess
 import sys
+from contextlib import contextmanager
 from pathlib import Path
 from random import Random
+from tempfile import TemporaryDirectory
 
 import pytest
 
+import poqi
 from poqi.main import main
+from poqi_common.errors import CommandError
+from poqi_common.file_kinds import FileKind
 from poqi_common.fileio import write_file
+from poqi_common.output import check_writable
 
 GOLDEN = Path(__file__).parent / "traces" / "golden"
 FORGED, ANOTHER = GOLDEN / "forged_final.itf.json", GOLDEN / "two_words_with_vectors.itf.json"
@@ -67,14 +73,35 @@ def test_a_replaced_file_keeps_its_mode_and_is_never_more_public(tmp_path, monke
         assert path.stat().st_mode & 0o777 == mode & 0o700
 
 
-def test_a_write_protected_result_is_refused(tmp_path: Path, capsys) -> None:
-    path = tmp_path / "run.svg"
-    assert draw(FORGED, path) == 0
-    before = path.read_bytes()
-    path.chmod(0o444)
-    assert draw(ANOTHER, path) == 2
-    assert "write-protected" in capsys.readouterr().err
-    assert path.read_bytes() == before
+NOBODY = 65534
+
+
+@contextmanager
+def without_root():
+    """Act as a user for whom a file's mode counts."""
+    before = os.getresuid()
+    if os.geteuid() == 0:
+        os.setresuid(NOBODY, NOBODY, 0)
+    try:
+        yield
+    finally:
+        os.setresuid(*before)
+
+
+def test_a_write_protected_result_is_refused() -> None:
+    # Only its owner can enter pytest's folder.
+    with TemporaryDirectory() as name:
+        Path(name).chmod(0o777)  # A rename would succeed here.
+        path = Path(name, "agreed.csv")
+        poqi.agree([["cat", "dog"]] * 3).save(path)
+        before, other = path.read_bytes(), poqi.agree([["dog", "cat"]] * 3)
+        path.chmod(0o444)
+        with without_root():
+            with pytest.raises(PermissionError, match="write-protected"):
+                other.save(path)
+            with pytest.raises(CommandError, match="write-protected"):
+                check_writable(path, FileKind.TABLE_OF_AGREED_LABELS)
+        assert path.read_bytes() == before
 
 
 @pytest.mark.slow  # Starts Python.

@@ -196,14 +196,6 @@ def test_a_saved_vote_of_other_models_or_tags_is_replaced_unless_it_has_notes(tm
         assert not is_replaced(path, frame.to_csv(index=False).encode(), tables[0])
 
 
-def test_save_refuses_a_write_protected_file(tmp_path: Path) -> None:
-    (path := tmp_path / "agreed.csv").write_text(NOTE)
-    path.chmod(0o444)
-    with pytest.raises(PermissionError):
-        poqi.agree([["cat", "dog"]] * 3).save(path)
-    assert path.read_text() == NOTE
-
-
 def test_a_backup_replaces_no_other_archive(tmp_path: Path, monkeypatch, capsys) -> None:
     monkeypatch.chdir(tmp_path)
     Path("backup.json").write_text(NOTE)
