@@ -337,6 +337,8 @@ def scores_without_sum(found: Found, reading: LoadedAnswers, request: ReadReques
 
 
 def _lacks_sum(model: ModelAnswers) -> bool:
+    if are_integers(looked_at(model.array)):  # Counts need no sum.
+        return False
     with suppress(DataError):  # Such a model has no vote.
         return bool(kind_of(model.array, None).doubt)
     return False

@@ -237,7 +237,7 @@ def _is_true(warning: str, script: Script) -> bool:
         return np.array_equal(own.get(found[1]), true)
     if "no more often than by chance" in warning:
         return script.quality == "weak" and script.classes == 2
-    return "prediction" in script.extras and "vote, but the decisions in pred_" in warning
+    return "prediction" in script.extras and "the decisions in pred_" in warning
 
 
 def judge(script: Script, folder: Path) -> tuple[Outcome, list[str]]:

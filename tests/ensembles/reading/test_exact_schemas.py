@@ -81,6 +81,7 @@ def examples(shown: list[str]) -> dict[str, tuple[dict[str, str], str, list[str]
         ),
         "match=id": labelled,
         "match=position": labelled,
+        "trust_labels=true": labelled,
         "missing=-100": for_each_model("id,pred", *named)
         | {
             f"{one}.csv": lines("id,pred", *(f"{n},-100" for n, *_ in ROWS[:1]), *named[1:])
