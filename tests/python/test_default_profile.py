@@ -41,6 +41,12 @@ def test_only_complete_scores_of_four_models_get_the_published_protocol(answers,
     assert profile_of(poqi.evaluate(answers, TRUE, **options)) == profile
 
 
+@pytest.mark.parametrize("voter", range(4))
+def test_one_model_without_scores_is_enough_for_the_repaired_protocol(voter):
+    answers = [own.argmax(axis=1) if node == voter else own for node, own in enumerate(SCORES)]
+    assert profile_of(poqi.evaluate(answers, TRUE)) == "hardened"
+
+
 @pytest.mark.slow
 def test_neither_a_page_nor_running_the_models_changes_the_result(tmp_path, monkeypatch, capsys):
     def evaluate(*options):

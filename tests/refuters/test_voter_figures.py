@@ -189,4 +189,4 @@ def test_only_votes_without_names_of_samples_are_asked_about_their_order(
             "eve: right no more often than by chance",
         ]
     unnamed = warnings_of(wide, "truth=truth answer={model}", tmp_path, capsys)
-    assert [warning.endswith("same order?") for warning in unnamed] == [True, True]
+    assert [warning.endswith("same order?") for warning in unnamed] == [True, False]

@@ -134,8 +134,10 @@ def _is_hardly_outvoted(name: str, models: Mapping[str, Table]) -> bool:
 
 def voters_called_true(models: Mapping[str, Table], request: ReadRequest) -> list[str]:
     """Return a doubt about each entry that votes although it may have the true labels."""
+    # An f that needs every entry confirms that they are models.
+    topic = Topic.GUESS if request.faults == (len(models) - 1) / 3 else Topic.ANSWERS
     return [
-        votes_as_a_model(name, setting("truth", name), Topic.ANSWERS)
+        votes_as_a_model(name, setting("truth", name), topic)
         for name in (_called_true(models, request) if _columns_of(models) else ())
         if not has_word_for_truth(name)  # Such a voter is doubted in any layout.
     ]

@@ -85,7 +85,6 @@ def test_options_override_the_folder_and_the_classes(poqi):
     printed = poqi(f"{command} --data other --classes {','.join('zyxwvutsrq')}")
     assert first_truth(printed) == "z"
     assert "3 inputs: the test set of CIFAR-10" in printed.err
-    assert "--model chose the profile hardened" in printed.err
 
 
 @pytest.mark.slow

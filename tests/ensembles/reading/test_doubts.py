@@ -311,3 +311,10 @@ def test_the_preview_drops_only_whole_words_of_the_names(capsys):
         pd.DataFrame({"y_pred": own}).to_csv(f"runs/{name}_predictions.csv", index=False)
     assert main(["evaluate", "--outputs", "runs"]) == 0
     assert re.search(r"sample +bert +compact\n", capsys.readouterr().out)
+
+
+def test_an_f_that_needs_every_entry_confirms_a_voter_called_reference() -> None:
+    said = ["cat", "dog", "fox"], ["dog", "dog", "fox"], ["dog", "cat", "cat"]
+    votes = dict(zip(("ann", "bob", "eve", "reference"), (*said, said[1]), strict=True))
+    with pytest.warns(UserWarning, match="reference"):
+        assert [*poqi.agree(votes, faults=1).nodes] == [*votes]
