@@ -166,15 +166,16 @@ def test_the_baselines_lose_what_some_certain_outputs_of_liars_can_take(
     scores = np.array(by_sample).swapaxes(0, 1)
     found = certified_as_json(tmp_path, scores, truth, capsys, f"-f{faults}", "--profile=hardened")
     votes = scores.argmax(axis=2)
+    is_right = votes == truth
     for name, given, weights in (
-        ("majority voting", np.eye(3)[votes], np.ones(nodes)),
-        ("weighted average", scores, (votes == truth).sum(axis=1)),
+        ("majority voting", np.eye(3)[votes], np.ones((nodes, 40))),
+        ("weighted average", scores, is_right.sum(axis=1, keepdims=True) - is_right),
     ):
         winners = []
         for liars, label in product(combinations(range(nodes), faults), range(3)):
             seen = given.copy()
             seen[[*liars]] = np.eye(3)[label]
-            totals = np.tensordot(weights, seen, 1)
+            totals = np.einsum("ms,msc->sc", weights, seen)
             winners.append(totals == totals.max(axis=1, keepdims=True))
         possible = np.reshape(winners, (-1, 3, 40, 3)).any(axis=1)
         certified = (possible == np.eye(3)[truth]).all(axis=2)
@@ -187,8 +188,8 @@ def test_the_baselines_lose_what_some_certain_outputs_of_liars_can_take(
 
 @pytest.mark.slow  # Computes certificates.
 def test_a_hundred_models_are_certified_against_any_third_of_them(tmp_path: Path, capsys) -> None:
-    scores = np.eye(2)[[[0, 1]] * 99 + [[0, 0]]]
-    methods = certified_as_json(tmp_path, scores, [0, 1], capsys, "-f", "33")
+    scores = np.eye(2)[[[0, 1] * 10] * 99 + [[0, 0] * 10]]
+    methods = certified_as_json(tmp_path, scores, [0, 1] * 10, capsys, "-f", "33")
     assert [*methods] == [
         "PoQI, hardened",
         "majority voting",

@@ -66,9 +66,11 @@ def test_the_report_and_the_page_name_a_confusion(capsys: pytest.CaptureFixture[
     for text in " ".join(printed.out.split()), Path("a.html").read_text("utf-8"):
         assert "ant for bee" in text
     assert (
-        main(["evaluate", "--inputs=photos", *models, "--classes=Zebra,bee,ant,c,d,e,f,g,h,i"]) == 0
+        main(["evaluate", "--inputs=photos", *models, "--classes=Zebra,bee,ant,c,d,e,f,g,h,i"]) == 2
     )
-    assert "subfolders: " not in capsys.readouterr().err
+    refusal = " ".join(capsys.readouterr().err.split())
+    assert "label ant is class bee" in refusal
+    assert "subfolders: " not in refusal
 
 
 @pytest.mark.slow  # Runs models.

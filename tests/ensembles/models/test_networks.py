@@ -178,7 +178,8 @@ def test_from_four_real_models_to_the_page(capsys: pytest.CaptureFixture[str]) -
 
     names = (small, "poisoned", "timm/resnet50.a1_in1k", "microsoft/resnet-50")
     models = [f"--model=hf:{name}" for name in names]
-    assert main(["evaluate", "--inputs", "photos", *models, "--html", "report.html"]) == 0
+    options = ["--profile=hardened", "--html=report.html"]
+    assert main(["evaluate", "--inputs", "photos", *models, *options]) == 0
     printed, page = capsys.readouterr().out, Path("report.html").read_text("utf-8")
     assert float(re.findall(r"^  agreed answer +([\d.]+) %$", printed, re.M)[0]) >= 50
     assert "Who is suspicious? poisoned" in printed

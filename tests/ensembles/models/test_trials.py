@@ -131,7 +131,7 @@ def test_a_trial_keeps_the_saved_outputs_of_the_other_samples(functions: str, ca
 def test_a_trial_of_a_changed_model_keeps_none_of_its_old_outputs(capsys) -> None:
     command = command_for("name", LABELS["words"], "column")
     assert main(command) == 0
-    Path("zoo.py").write_text(f"{MODELS}\nname = shifted")
+    Path("zoo.py").write_text(f"{MODELS}\nname = lambda texts: NAMES[:1] * len(texts)")
     assert main([*command, "--samples=26"]) == 0
     assert saved_samples(capsys) == 26
 

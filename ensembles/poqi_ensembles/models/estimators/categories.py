@@ -179,7 +179,7 @@ def _of_xgboost(booster: _Step, sources: list[_Source]) -> Iterator[tuple[_Sourc
         _kept_by[booster] = model.get("gbtree", model)["model"]["cats"]["enc"]
     for source, kept in zip(sources, _kept_by[booster], strict=False):
         # Version 3.5 gives the bytes of names a key of their own.
-        values, offsets = kept.get("utf8_bytes", kept.get("values")), kept.get("offsets")
+        values, offsets = kept.get("utf8_bytes") or kept.get("values", []), kept.get("offsets")
         if offsets and not all(0 <= byte < 128 for byte in values):
             # Version 3.2 cuts the names in the wrong places if one is not ASCII.
             yield source, ColumnValues(is_categorical=True, unlisted=len(offsets) - 1)
