@@ -97,12 +97,13 @@ def without_passwords(text: str) -> str:
 
 
 def _without_secrets(word: str) -> str:
-    place, mark, rest = word.partition("?")
-    if mark and "://" in place:
+    start = word.find("://")
+    if start >= 0 and (mark := word.find("?", start)) >= 0:
+        place, rest = word[:mark], word[mark + 1 :]
         # Only other servers have a choice of outputs; for a chat model, # belongs to a value.
         query, *output = (rest,) if "chat:" in place else rest.partition("#")
         word = f"{place}?{'&'.join(map(_as_shown, query.split('&')))}{''.join(output)}"
-    return re.sub(r"(https?://)[^/\s]*@", r"\1", word)
+    return re.sub(r"(?i)(https?://)[^/\s]*@", r"\1", word)
 
 
 def _as_shown(parameter: str) -> str:

@@ -53,6 +53,13 @@ def test_only_the_values_of_own_options_are_shown(monkeypatch: pytest.MonkeyPatc
     assert shlex.split(command) == ["poqi", shown, *others]
 
 
+@pytest.mark.parametrize("before", ["", "Is it down? ", "what?why? "])
+@pytest.mark.parametrize("scheme", ["http", "HTTPS", "Http"])
+def test_an_address_in_a_sentence_shows_no_secret(before: str, scheme: str) -> None:
+    shown = without_passwords(f"{before}{scheme}://ann:SECRET@h/m?a=SECRET")
+    assert shown == f"{before}{scheme}://h/m?a=***"
+
+
 @pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("seed", range(2))
 @pytest.mark.parametrize("status", [200, 400, 401])
