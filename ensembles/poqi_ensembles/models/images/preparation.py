@@ -134,8 +134,9 @@ def ask_for_steps(paper_steps: str = "") -> str:
     paper = f".  Those of poqi paper outputs are --prepare {paper_steps}" if paper_steps else ""
     return (
         "its weights do not say how to prepare images, and a guess can cost much accuracy; fill in "
-        f"the steps of its training, and leave out those that it had not: {form}.  For one model, "
-        f"write them after its name, as in ?scale=255&mean=0.5{paper}"
+        f"the steps of its training, and leave out those that it had not, but give scale=1 if it "
+        f"took pixels up to 255: {form}.  For one model, write them after its name, as in "
+        f"?scale=255&mean=0.5{paper}"
     )
 
 
