@@ -37,7 +37,6 @@ OLD_NAMES: Mapping[str, str] = {
     "graph": Gone("use poqi explore, which walks through the same states"),
     "example": Gone("extensions/docs/custom-protocols.md has protocols to copy from"),
     "coverage": Gone("poqi show --json FILE lists what happened in every step"),
-    "check --cluster": "--ray",
     "check --endless": Gone("leave it out; termination is checked for every sample"),
     "check --checkpoint": Gone("keep the finished cases with --save FOLDER"),
     "simulate --until-violated": Gone("leave it out; --runs says how many are drawn"),

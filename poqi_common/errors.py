@@ -60,7 +60,6 @@ _EXTRAS = {
     "hf": "pillow>=10.0.1 timm>=1.0.23 torch>=2.6 torchvision>=0.21 transformers>=5",
     "models": "httpx2>=2.19 joblib>=1.3 msgspec>=0.18 onnxruntime>=1.17 pillow>=10 tenacity>=8.3",
     "pictures": "resvg-py>=0.5",
-    "ray": "numba>=0.59 ray>=2.10",
     "runner": "safetensors>=0.4.3 scipy>=1.10 torch>=2.6 torchvision>=0.21",
     "tables": "pyarrow>=14 python-calamine>=0.3",
 }

@@ -1,4 +1,4 @@
-"""Which other machines search for a check: those of an executor, of ``--dask``, or of ``--ray``."""
+"""Which other machines search for a check: those of an executor, or of ``--dask``."""
 
 import sys
 from collections.abc import Callable, Iterator
@@ -7,18 +7,16 @@ from contextlib import contextmanager
 from dataclasses import replace
 
 from poqi.checking.question_report import QuestionReport
-from poqi.checking.ray_address import find_cluster
 from poqi.checking.requests import CheckRequest, SearchSettings
 from poqi.checking.saving_notes import list_stops
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.poqi_protocol.planner.machines import Machines
-from poqi_checker.question import Question
 from poqi_common.words import first_of
 
 
 @contextmanager
 def spreading(
-    request: CheckRequest, question: Question, limits: Limits, warn: Callable[[str], None]
+    request: CheckRequest, limits: Limits, warn: Callable[[str], None]
 ) -> Iterator[Limits]:
     """Join the cluster that the request names, if any, and yield ``limits`` with its machines.
 
@@ -35,15 +33,6 @@ def spreading(
 
         with joined(request.dask) as executor:
             yield replace(alone, machines=_adapt(executor, settings, warn))
-    elif (cluster := find_cluster(request.ray)) is not None:
-        from poqi.checking.distributed import RayPartitions, connected
-        from poqi.checking.distributed_cases import RayMachines
-
-        with connected(cluster):
-            if question.engine == "fast":
-                yield replace(alone, partitions=RayPartitions(settings.max_memory))
-            else:
-                yield replace(alone, machines=RayMachines(settings.workers, settings.max_memory))
     else:
         yield limits
 

@@ -31,7 +31,6 @@ def _chain(error: BaseException | None) -> Iterator[BaseException]:
 _EXTRAS = {
     "dask": "dask",
     "distributed": "dask",
-    "ray": "ray",
     "resvg_py": "pictures",
     "torch": "runner",
     "torchvision": "runner",

@@ -12,7 +12,7 @@ from poqi_common.errors import CommandError
 
 _FOR_ONE_SIZE = (
     *("predictions", "byzantine", "members", "stolen"),
-    *("trace", "coverage", "save", "dask", "ray"),
+    *("trace", "coverage", "save", "dask"),
 )
 
 

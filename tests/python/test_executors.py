@@ -5,6 +5,7 @@ import os
 import sys
 import time
 from concurrent.futures import ProcessPoolExecutor, ThreadPoolExecutor
+from dataclasses import replace
 
 import pytest
 
@@ -13,7 +14,7 @@ from poqi_checker.poqi_protocol.planner import parallel
 from poqi_core.protocols import hardened, published
 from poqi_core.runs.possible_events import DepartureError
 from tests.checker.helpers import late_violation
-from tests.checker.helpers.check_command import refusal
+from tests.checker.helpers.check_command import refusal, report
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.late_violation import LATE, InlineExecutor
 
@@ -42,6 +43,29 @@ def test_a_check_without_cases_to_spread_says_so() -> None:
     result = check(predictions="?AA", executor=InlineExecutor())
     assert result.verdicts == check(predictions="?AA").verdicts
     assert result.notes[-1].startswith("there were no cases to spread")
+
+
+@pytest.mark.slow
+def test_a_limit_on_states_ends_the_search_at_the_same_case() -> None:
+    options = " ".join(f"--{name} {value}" for name, value in SMALL.items())
+    limit = report(f"-n 3 -f 1 --property agreement {options}")["states"] * 2 // 3
+    alone = check(max_states=limit, workers=1)
+    assert alone.verdicts == {"agreement": "undetermined"}
+    assert str(check(max_states=limit, executor=InlineExecutor(), workers=1)) == str(alone)
+
+
+@pytest.mark.slow
+def test_the_workers_have_the_limits_of_the_check(monkeypatch) -> None:
+    search, budgets = parallel.answer_instance, []
+
+    def noting(asked, *engines):
+        budgets.append(replace(asked.budget))
+        return search(asked, *engines)
+
+    monkeypatch.setattr(parallel, "answer_instance", noting)
+    with ThreadPoolExecutor(1) as executor:
+        check(executor=executor, max_seconds=500, max_memory=100_000)
+    assert [(0 < one.seconds < 500, one.kibibytes) for one in budgets] == [(True, 102_400_000)] * 6
 
 
 def test_the_error_of_a_search_comes_as_itself_and_stops_the_other_threads(monkeypatch) -> None:
@@ -110,5 +134,4 @@ def test_what_cannot_be_spread_is_refused(monkeypatch) -> None:
         check(executor=4)
     with pytest.raises(ValueError, match="executor cannot be used together with members"):
         poqi.check(4, 1, profile="hardened", members="0,1,2,new", executor=InlineExecutor())
-    assert "cannot be used together with --ray" in refusal("-n 3 -f 1 --dask file --ray")
     assert "--dask does not apply to several sizes" in refusal("-n 3-4 -f 1 --dask file")

@@ -206,10 +206,10 @@ def test_a_request_refuses_a_wrong_value_by_the_name_of_its_argument(command, na
         call(command, 4, 1, **named)
 
 
-def test_a_membership_change_takes_the_usual_network_but_not_ray() -> None:
+def test_a_membership_change_takes_the_usual_network_but_not_dask() -> None:
     assert call("check", 4, 1, network="asynchronous", **MEMBERS).members == (0, 1, 2, None)
-    with pytest.raises(CommandError, match="ray cannot be used together with members"):
-        type_in("check -n 4 -f 1 --profile hardened --members 0,1 --ray")
+    with pytest.raises(CommandError, match="dask cannot be used together with members"):
+        type_in("check -n 4 -f 1 --profile hardened --members 0,1 --dask file")
 
 
 @pytest.mark.parametrize(
@@ -217,7 +217,7 @@ def test_a_membership_change_takes_the_usual_network_but_not_ray() -> None:
     [
         ("--profile synchronous", "rounds", "auto"),
         ("--profile synchronous --network lossy --losses 1", "lossy", "auto"),
-        ("--ray", "asynchronous", "fast"),
+        ("--engine fast", "asynchronous", "fast"),
     ],
 )
 def test_a_check_fills_in_what_the_user_has_left_open(options, network, engine) -> None:

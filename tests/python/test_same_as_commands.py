@@ -33,9 +33,9 @@ OF_POQI_ASK = {
 ANSWERS_AND_TRUTH = {"--outputs", "--labels"}
 OF_POQI_WITNESS = {"--witness", "--damage", "--trace"}
 NOT_OF_THE_QUESTION = {
-    # The result has what these write; a custom protocol has its own methods; Ray needs a cluster.
+    # The result has what these write; a custom protocol has its own methods.
     # Dask comes as an executor.  Only poqi compare passes the last option, which is hidden.
-    "check": {"--json", "-v", "--trace", "--dask", "--ray", "--stop-without-proof"},
+    "check": {"--json", "-v", "--trace", "--dask", "--stop-without-proof"},
     "simulate": {"--json", "--trace"},
     "certify": {"--json", "--html", "-v", *ANSWERS_AND_TRUTH, *OF_POQI_ASK, *OF_POQI_WITNESS},
     "robustness": {"--json", "--html", *ANSWERS_AND_TRUTH, *OF_POQI_ASK},

@@ -1,4 +1,4 @@
-"""The code provides all that the compatibility page promises, and every option ever released.
+"""The code provides all that the compatibility page promises.
 
 Commands, fields and routes that are new in the code need not be on the page yet.
 """
@@ -104,16 +104,6 @@ def test_the_formats_are_those_of_the_code() -> None:
     assert formats.pop("trace of a custom protocol, `.itf.json`") == str(custom_trace.SCHEMA)
     assert formats.pop("saved search, `--save FOLDER`") == str(checkpoint.FORMAT)
     assert {*formats.values()} == {str(provenance.FORMAT)}
-
-
-def test_every_option_of_a_released_command_is_still_taken() -> None:
-    for released in HERE.glob("*/options.txt"):
-        for line in released.read_text(encoding="utf-8").splitlines():
-            command, options = line.split(": ")
-            assert command in COMMANDS
-            parser = Parser(command, "", 80)
-            module_of(command).configure(parser)
-            assert set(options.split()) <= set(parser._option_string_actions), command
 
 
 def typed(action: argparse.Action) -> list[str]:

@@ -419,13 +419,6 @@ def test_another_build_or_python_starts_the_check_again(monkeypatch, tmp_path) -
     assert f"of PoQI under Python {major}.{minor}, so" in restart(SMALL, tmp_path)
 
 
-def test_a_refusal_says_that_ray_chooses_an_engine(tmp_path) -> None:
-    CaseFolder(tmp_path, Question(3, 1, network="asynchronous", samples=1), pytest.fail)
-    assert "ray chooses fast" in refusal(
-        Question(3, 1, engine="fast", network="asynchronous", samples=1), tmp_path
-    )
-
-
 @pytest.mark.slow
 def test_rules_that_are_edited_in_memory_start_the_check_again(monkeypatch, tmp_path) -> None:
     check(SMALL, tmp_path)

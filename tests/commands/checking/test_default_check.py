@@ -57,7 +57,7 @@ def verdict_lines(text: str) -> list[tuple[str, str]]:
             for options in (
                 *("--property agreement", "--samples 1", "--network asynchronous", "--views 1"),
                 *("--predictions ?AAB", "--faulty-nodes 0", "--fault none", "--labels 2"),
-                *("--engine plain", "--ray", "--adversary-labels 2"),
+                *("--engine plain", "--adversary-labels 2"),
             )
         ),
     ],

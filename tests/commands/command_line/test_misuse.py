@@ -115,7 +115,7 @@ def test_misuse_is_told_in_one_line_with_exit_status_2(
         ("cluster status lab", "msgspec", "cluster"),
         ("paper train --network vgg11 --output w", "torch", "runner"),
         ("paper outputs --weights w --output o.npz", "torch", "runner"),
-        ("check -n 4 -f 1 --predictions ?AAB --ray auto", "ray", "ray"),
+        ("check -n 4 -f 1 --predictions ?AAB --dask file", "distributed", "dask"),
     ],
 )
 def test_a_missing_package_is_named_with_what_installs_it(

@@ -1,15 +1,10 @@
-"""Hash table of the ``fast`` engine's visited states: load factor, growth, states on disk.
+"""Hash table of the ``fast`` engine's visited states: load factor and growth.
 
-The states are also listed by *level*, their distance from the initial states.  The hash table is
-always in memory.  The levels are on disk only in a distributed search (``partitions.py``).
+The states are also listed by *level*, their distance from the initial states.
 """
 
 import mmap
-import os
-from collections.abc import Collection, Iterable, Iterator, Sequence
-from itertools import count, takewhile
-from tempfile import TemporaryFile
-from typing import TypeAlias
+from collections.abc import Collection, Iterable, Sequence
 
 import numpy as np
 
@@ -32,36 +27,7 @@ grow by ``_SLOW_GROWTH``, to save memory.
 """
 _MOST_SLOTS = 1 << 32
 _BYTES = 8
-_READ_AT_ONCE = 1 << 16
-"""The number of global states that are read from a file at once."""
 _KIBIBYTE = 1024
-
-
-class StatesOnDisk:
-    """A list of global states in a temporary file, which is deleted with this object."""
-
-    def __init__(self, words: int) -> None:
-        """Create the temporary file, for states of ``words`` 64-bit words each."""
-        self._words = words
-        self._file = TemporaryFile()  # noqa: SIM115
-
-    def append(self, states: Words) -> None:
-        """Append ``states`` to the file."""
-        self._file.seek(0, os.SEEK_END)
-        self._file.write(states.data)
-
-    def part(self, number: int) -> Words:
-        """Read the chunk of states with the index ``number``; past the end, the array is empty."""
-        states = np.empty(_READ_AT_ONCE * self._words, np.uint64)
-        self._file.seek(number * states.nbytes)
-        return states[: self._file.readinto(states.data) // _BYTES]
-
-    def __iter__(self) -> Iterator[Words]:
-        """Yield all states, in several arrays."""
-        return takewhile(len, map(self.part, count()))
-
-
-Level: TypeAlias = list[Words] | StatesOnDisk
 
 
 def joined(parts: Iterable[Words]) -> Words:
@@ -73,15 +39,13 @@ class Visited:
     """The visited states of a search, both in a hash table and listed by level.
 
     ``levels[d]`` contains the states at distance d from the initial states, in several arrays.
-    With ``on_disk``, the levels are kept in temporary files.
     """
 
-    def __init__(self, packing: Packing, *, on_disk: bool = False) -> None:
+    def __init__(self, packing: Packing) -> None:
         self.packing = packing
-        self.levels: list[Level] = []
+        self.levels: list[list[Words]] = []
         self.count = 0
         self.table: Words = np.empty(0, np.uint64)
-        self._on_disk = on_disk
 
     @property
     def room(self) -> int:
@@ -92,13 +56,10 @@ class Visited:
         """Return the memory for all states, in bytes, including their hash table."""
         return self.table.nbytes + self.count * self.packing.words * _BYTES
 
-    def begin_level(self) -> Level:
+    def begin_level(self) -> list[Words]:
         """Append an empty level to :attr:`levels`, and return it."""
-        self.levels.append(self._empty_level())
+        self.levels.append([])
         return self.levels[-1]
-
-    def _empty_level(self) -> Level:
-        return StatesOnDisk(self.packing.words) if self._on_disk else []
 
     def make_room(
         self, room: int, functions: SearchFunctions, budget: Budget, pending: Sequence[Words] = ()
@@ -147,9 +108,7 @@ class Visited:
             return
         before, self.packing = self.packing, arrays.packing
         for number, states in enumerate(self.levels):
-            self.levels[number] = self._empty_level()
-            for array in states:
-                self.levels[number].append(self.packing.repack(array, before))
+            self.levels[number] = [self.packing.repack(array, before) for array in states]
         slots = max(len(self.table) // before.words, int(self.count / _FILLED) + 1)
         self._make_table(slots, arrays.functions, ())
 

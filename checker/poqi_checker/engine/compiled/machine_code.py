@@ -35,7 +35,6 @@ _SOURCES = (
     "array_format.py",
     "cell_functions.py",
     "machine_code.py",
-    "partition_functions.py",
     "search_functions.py",
     "symmetry_functions.py",
 )
@@ -115,15 +114,6 @@ class SearchFunctions:
     def choose_images(self, *arrays: Array) -> None:
         """Map states to their canonical representatives; see ``symmetry_functions.py``."""
         _loaded("choose_images", 0, 0)(*arrays, self._words)
-
-    def divide(self, states: Words, fields: Numbers, divided: Words, ends: Numbers) -> None:
-        """Copy ``states`` to ``divided``, grouped by the worker process that owns them.
-
-        ``ends`` receives the end index of each worker's group.  ``fields`` is the bit layout of a
-        state (:meth:`.Packing.numbers`).
-        """
-        owners = np.empty(len(states) // self._words, np.int64)
-        self._call("divide", states, fields, divided, ends, owners, self._words)
 
 
 search_functions = cache(SearchFunctions)

@@ -12,21 +12,19 @@ reconstructed backwards, level by level.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from functools import partial
 from itertools import chain
 from operator import ne
-from typing import TYPE_CHECKING, Generic, cast
+from typing import TYPE_CHECKING, Generic
 
 import numpy as np
 
-from poqi_checker.budget import Budget, ExhaustedError, Resource, WorkerDiedError, bounded_by
+from poqi_checker.budget import Budget, ExhaustedError, bounded_by
 from poqi_checker.engine.cells import CoupledProcesses
 from poqi_checker.engine.compiled.array_format import STUCK, Flags, Numbers, Words
 from poqi_checker.engine.compiled.cell_steps import PackedCells
 from poqi_checker.engine.compiled.cell_symmetry import CellSwap
-from poqi_checker.engine.compiled.hash_table import Visited, joined
+from poqi_checker.engine.compiled.hash_table import joined
 from poqi_checker.engine.compiled.packed_steps import PackedSteps
-from poqi_checker.engine.compiled.partitions import PartitionedStore, StatePartition
 from poqi_checker.engine.compiled.symmetry import (
     STATES_BEFORE_SYMMETRY,
     AsymmetryError,
@@ -42,7 +40,6 @@ from poqi_checker.engine.first_run import first_run, violates
 from poqi_checker.engine.level_work import LevelWork
 from poqi_checker.engine.resume import SavedStates, UnfinishedSearch
 from poqi_checker.engine.transition_table import Edge, Processes, Tables, Vector
-from poqi_checker.engine.workers import Partitions
 from poqi_checker.system import (
     Alike,
     Event,
@@ -117,7 +114,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
     @property
     def state_bytes(self) -> int:
         """The memory for all states, in bytes, including their hash table."""
-        return sum(self._store.each(Visited.occupied_bytes))
+        return self._store.visited.occupied_bytes()
 
     def explore(
         self,
@@ -131,7 +128,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
 
         ``limits`` maps property names to a number of events; only shorter counterexamples are
         sought.  ``on_violation`` is called with each counterexample as soon as it is found.
-        ``unfinished`` is a search to resume, which is not possible with worker processes.
+        ``unfinished`` is a search to resume.
         ``work`` counts the levels, if the search takes turns with others.
         """
         self._on_violation, self._is_waiting = on_violation, False
@@ -157,32 +154,29 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         work: LevelWork[State, Event, Message, Shown, Seen] | None,
         begin: Callable[[], bool],
     ) -> Exploration[Event]:
-        try:
-            complete = begin()
-            while complete and self._sizes[-1]:
-                depth = len(self._sizes) - 1
-                self._steps.note_sent(self._occurs)
-                # Whether a state is stuck shows only when it is expanded.
-                shortest = depth if self._judges_ends else depth + 1
-                self._open -= {name for name in limits if limits[name] <= shortest}
-                if not self._open:
+        complete = begin()
+        while complete and self._sizes[-1]:
+            depth = len(self._sizes) - 1
+            self._steps.note_sent(self._occurs)
+            # Whether a state is stuck shows only when it is expanded.
+            shortest = depth if self._judges_ends else depth + 1
+            self._open -= {name for name in limits if limits[name] <= shortest}
+            if not self._open:
+                self._save(depth + 1, self._transitions)
+                break
+            if work is not None and not self._count_level(work, depth):
+                complete, self._is_waiting = False, True
+                if not budget.is_paused:
                     self._save(depth + 1, self._transitions)
-                    break
-                if work is not None and not self._count_level(work, depth):
-                    complete, self._is_waiting = False, True
-                    if not budget.is_paused:
-                        self._save(depth + 1, self._transitions)
-                    self._sizes.append(0)
-                    break
-                followed = self._transitions
-                complete = self._advance(budget, depth)
-                if not complete:
-                    self._save(depth + 1, followed)
-                    break
-                if self._saver is not None and (self._saver.is_due() or not self._sizes[-1]):
-                    self._save(depth + 2, self._transitions)
-        except WorkerDiedError:
-            complete, budget.exhausted = False, Resource.WORKER
+                self._sizes.append(0)
+                break
+            followed = self._transitions
+            complete = self._advance(budget, depth)
+            if not complete:
+                self._save(depth + 1, followed)
+                break
+            if self._saver is not None and (self._saver.is_due() or not self._sizes[-1]):
+                self._save(depth + 2, self._transitions)
         return Exploration(
             sum(self._sizes),
             self._transitions,
@@ -195,7 +189,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
 
     def _count_level(self, work: LevelWork[State, Event, Message, Shown, Seen], depth: int) -> bool:
         """Count the frontier as work, and return whether the search may expand it."""
-        stored = 1.0 if self._symmetry is None else self._visited.count / sum(self._sizes)
+        stored = 1.0 if self._symmetry is None else self._store.visited.count / sum(self._sizes)
         reached = reached_in(self._steps.packing, self._occurs)
         return work.allows(depth, self._sizes[-1], reached, stored)
 
@@ -207,7 +201,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         """
         if self._saver is None:
             return
-        visited = self._visited
+        visited = self._store.visited
 
         def level(depth: int) -> Iterator[Numbers]:
             return (np.stack(visited.packing.unpack(part), 1) for part in visited.levels[depth])
@@ -215,12 +209,6 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         images = {} if self._symmetry is None else self._symmetry.group.permutations
         search = UnfinishedSearch(self._sizes[:levels], level, transitions, self._beyond, images)
         self._saver.save(self.processes, search)
-
-    @property
-    def _visited(self) -> Visited:
-        """The states of a search that is not distributed over worker processes."""
-        (visited,) = self._store.each(lambda one: one)
-        return visited
 
     def _fill_levels(
         self, count: int, budget: Budget, group: SymmetryGroup | None = None
@@ -230,7 +218,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         Returns each ``(field, value)`` that occurs in these states, or in their images; None if the
         budget is exhausted.
         """
-        visited, steps = self._visited, self._steps
+        visited, steps = self._store.visited, self._steps
         visited.repack(steps.arrays)
         parts, packing = (
             [part for level in visited.levels[:count] for part in level],
@@ -257,9 +245,9 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         count = len(self._sizes) if isinstance(self._steps, PackedCells) else self._taken_over
         if self._fill_levels(count, budget) is None:
             raise ExhaustedError
-        self._visited.repack(self._steps.arrays)
+        self._store.visited.repack(self._steps.arrays)
         return CompiledStateGraph(
-            self._visited,
+            self._store.visited,
             self._sizes,
             self._transitions,
             self._steps,
@@ -279,9 +267,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
             joined(map(steps.packing.pack, search.level(depth)))
             for depth in range(len(self._sizes))
         ]
-        # ``Budget`` must work without numba, so its annotation cannot name ``StatePartition``.
-        partitions = cast("Partitions[StatePartition] | None", budget.partitions)
-        self._store = ThreadedStore() if partitions is None else PartitionedStore(partitions)
+        self._store = ThreadedStore()
         self._store.begin(steps.arrays, levels)
         self._occurs = steps.packing.occurs(levels[-1:])
         steps.note_sent(steps.packing.occurs(levels))
@@ -297,7 +283,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         steps, size = self._steps, self._sizes[-1]
         self._beyond = self._beyond or steps.beyond(self._occurs)
         self._sizes.append(0)
-        is_due = sum(self._sizes) >= STATES_BEFORE_SYMMETRY and budget.partitions is None
+        is_due = sum(self._sizes) >= STATES_BEFORE_SYMMETRY
         if self._alike is not None and is_due and not self._reduce(budget):
             return False
         if not self._fill(budget):
@@ -315,8 +301,8 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
 
     def _frontier(self) -> Iterator[Words]:
         """Yield the states of the last level, packed like the steps."""
-        self._visited.repack(self._steps.arrays)
-        yield from self._visited.levels[-1]
+        self._store.visited.repack(self._steps.arrays)
+        yield from self._store.visited.levels[-1]
 
     def _fill(self, budget: Budget) -> bool:
         """Put the steps from the frontier into the arrays; False if the budget is exhausted.
@@ -326,8 +312,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         """
         steps, symmetry = self._steps, self._symmetry
         reached = [] if symmetry is None else reached_in(steps.packing, self._occurs)
-        are_all = symmetry is None and budget.partitions is None
-        if not steps.fill(self._occurs, self._frontier(), budget, are_all=are_all):
+        if not steps.fill(self._occurs, self._frontier(), budget, are_all=symmetry is None):
             return False
         if symmetry is not None:
             try:
@@ -363,7 +348,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         steps.encode()
         if saved is not None and not saved.equals(symmetry.group, reached):
             return self._unfold(saved, budget)
-        visited, arrays = self._visited, steps.arrays
+        visited, arrays = self._store.visited, steps.arrays
         visited.repack(arrays)
         if len(symmetry.group.permutations) > 1:
             self._symmetry, self._store = symmetry, SymmetricStore(symmetry)
@@ -375,7 +360,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         """Store all images of the stored states; return False if there is not enough memory."""
         self._steps.encode()
         arrays = self._steps.arrays
-        levels = group.unfolded(self._visited, arrays, budget)
+        levels = group.unfolded(self._store.visited, arrays, budget)
         if levels is None:
             return False
         self._symmetry, self._store = None, ThreadedStore()
@@ -418,9 +403,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         ``examples`` has a stored state for each way in which properties see these.
         """
         seen = [np.array(field.seen_number, np.int64) for field in self.processes.fields]
-        look = partial(Visited.alike, examples=list(examples), level=level, classes=seen)
-        stored = chain.from_iterable(map(self._vectors, self._store.each(look)))
-        for state in stored:
+        for state in self._vectors(self._store.visited.alike(list(examples), level, seen)):
             for image in self._images(state):
                 if violates(self.processes, name, image):
                     yield image
@@ -439,6 +422,5 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
 
     def _stored_predecessors(self, state: Vector, level: int) -> list[Vector]:
         packed, earlier = self._steps.packing.pack([state]), self.processes.earlier_values(state)
-        look = partial(Visited.near, state=packed, level=level, earlier=earlier)
-        near = chain.from_iterable(map(self._vectors, self._store.each(look)))
+        near = self._vectors(self._store.visited.near(packed, level, earlier))
         return [it for it in near if self.processes.step_between(it, state) is not None]

@@ -52,7 +52,6 @@ from poqi_checker.engine.compiled.array_format import (
     Words,
 )
 from poqi_checker.engine.compiled.cell_functions import follow, specialized_survey
-from poqi_checker.engine.compiled.partition_functions import specialized_divide
 from poqi_checker.engine.compiled.symmetry_functions import choose_images
 
 Index: TypeAlias = int | np.int64
@@ -437,7 +436,6 @@ def specialized(fixed_words: int, fixed_masks: int) -> dict[str, object]:
     return {
         "expand": expand,
         "insert": insert,
-        "divide": specialized_divide(fixed_words),
         "survey": specialized_survey(fixed_words),
         "choose_images": choose_images,
     }

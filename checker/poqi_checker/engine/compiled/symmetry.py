@@ -28,7 +28,7 @@ from poqi_checker.engine.compiled.array_format import Flags, Numbers, Words
 from poqi_checker.engine.compiled.hash_table import Visited, joined
 from poqi_checker.engine.compiled.packed_states import Packing
 from poqi_checker.engine.compiled.packed_steps import PackedSteps, StepArrays
-from poqi_checker.engine.compiled.threads import Blocks, LevelResult, Result, Worker
+from poqi_checker.engine.compiled.threads import Blocks, LevelResult, Worker
 from poqi_checker.engine.resume import Images
 from poqi_checker.engine.transition_table import Automaton, Edge, LocalStates, bits
 from poqi_checker.system import Event, Message, Seen, Shown, State
@@ -456,25 +456,21 @@ class SymmetricStore:
 
     def __init__(self, symmetry: Symmetry) -> None:
         self._symmetry, self._worker = symmetry, Worker()
-        self._visited = Visited(Packing(()))
+        self.visited = Visited(Packing(()))
         self._orbits: list[list[int]] = []
         """Orbit sizes: how many symmetric states a stored state represents.
 
-        All states in the array ``_visited.levels[depth][i]`` have the orbit size
+        All states in the array ``visited.levels[depth][i]`` have the orbit size
         ``_orbits[depth][i]``.
         """
 
     def begin(self, arrays: StepArrays, levels: Sequence[Words]) -> None:
         """Replace all stored states by ``levels``: one array of states per search depth."""
-        self._visited, self._orbits = Visited(arrays.packing), []
+        self.visited, self._orbits = Visited(arrays.packing), []
         for states in levels:
-            self._visited.begin_level()
+            self.visited.begin_level()
             self._orbits.append([])
             self._receive(arrays, Budget(), states)
-
-    def each(self, work: Callable[[Visited], Result]) -> list[Result]:
-        """Call ``work`` on the visited states, and return its result in a one-element list."""
-        return [work(self._visited)]
 
     def _receive(self, arrays: StepArrays, budget: Budget, states: Words) -> int | None:
         """Add the representatives of ``states`` to the last level, unless already visited.
@@ -482,7 +478,7 @@ class SymmetricStore:
         Returns how many new states a search without symmetry would have found, or None if there is
         not enough memory.
         """
-        visited, words, total = self._visited, arrays.packing.words, 0
+        visited, words, total = self.visited, arrays.packing.words, 0
         if not visited.make_room(len(states) // words, arrays.functions, budget):
             return None
         least, orbits = self._symmetry.group.canonical(arrays, states)
@@ -502,7 +498,7 @@ class SymmetricStore:
         The frontier stands for ``size`` unreduced states, at distance ``depth`` from the initial
         states.
         """
-        visited, worker, words = self._visited, self._worker, arrays.packing.words
+        visited, worker, words = self.visited, self._worker, arrays.packing.words
         visited.repack(arrays)
         worker.begin_level(arrays)
         frontier = list(zip(visited.levels[-1], self._orbits[-1], strict=True))

@@ -9,7 +9,7 @@ from collections import deque
 from collections.abc import Callable, Iterable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial
-from typing import NamedTuple, Protocol, TypeVar
+from typing import NamedTuple, Protocol
 
 import numpy as np
 
@@ -35,8 +35,6 @@ from poqi_checker.engine.compiled.hash_table import Visited
 from poqi_checker.engine.compiled.machine_code import SearchFunctions
 from poqi_checker.engine.compiled.packed_states import Packing
 from poqi_checker.engine.compiled.packed_steps import StepArrays
-
-Result = TypeVar("Result")
 
 _WORTH_SHARING = 8_192
 """The minimum number of frontier states for which several threads are faster than one."""
@@ -86,7 +84,7 @@ class Blocks:
 
 
 class Worker:
-    """The buffers and counters with which one thread or process expands states.
+    """The buffers and counters with which one thread expands states.
 
     Attributes:
         expanded: the number of states that the worker has expanded in the current level.
@@ -279,6 +277,8 @@ class Store(Protocol):
     The states are stored by *level*, their distance from the initial states.
     """
 
+    visited: Visited
+
     def begin(self, arrays: StepArrays, levels: Sequence[Words]) -> None:
         """Replace all stored states by ``levels``: one array of states per search depth."""
         ...
@@ -287,13 +287,6 @@ class Store(Protocol):
         """Expand the frontier, and store the new successors as the next level.
 
         The frontier contains ``size`` states, at distance ``depth`` from the initial states.
-        """
-        ...
-
-    def each(self, work: Callable[[Visited], Result]) -> list[Result]:
-        """Call ``work`` on each partition of the visited states, and return the results.
-
-        A distributed search has one partition per worker process; any other search has just one.
         """
         ...
 
@@ -302,27 +295,23 @@ class ThreadedStore:
     """The visited states of a search, kept in this process and expanded by its threads."""
 
     def __init__(self) -> None:
-        self._visited = Visited(Packing(()))
+        self.visited = Visited(Packing(()))
         self._workers: list[Worker] = []
         self._spent = 0
 
     def begin(self, arrays: StepArrays, levels: Sequence[Words]) -> None:
         """Replace all stored states by ``levels``: one array of states per search depth."""
-        visited = self._visited = Visited(arrays.packing)
+        visited = self.visited = Visited(arrays.packing)
         for states in levels:
             visited.begin_level().append(states)
             visited.count += len(states) // arrays.packing.words
-
-    def each(self, work: Callable[[Visited], Result]) -> list[Result]:
-        """Call ``work`` on the visited states, and return its result in a one-element list."""
-        return [work(self._visited)]
 
     def expand(self, arrays: StepArrays, budget: Budget, depth: int, size: int) -> LevelResult:
         """Expand the frontier, and store the new successors as the next level.
 
         The frontier contains ``size`` states, at distance ``depth`` from the initial states.
         """
-        visited = self._visited
+        visited = self.visited
         visited.repack(arrays)
         threads = budget.threads if size >= _WORTH_SHARING else 1
         self._workers += [Worker() for _ in range(threads - len(self._workers))]
@@ -359,7 +348,7 @@ class ThreadedStore:
 
         Returns the number of new states.
         """
-        table, allowed = self._visited.table, self._visited.room // len(active)
+        table, allowed = self.visited.table, self.visited.room // len(active)
         # A single worker runs in this thread: on a small level, starting a thread would take longer
         # than the work itself.
         if len(active) == 1:

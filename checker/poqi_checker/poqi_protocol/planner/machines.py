@@ -1,7 +1,7 @@
 """Search chunks of instances on any :class:`concurrent.futures.Executor`.
 
 An executor replaces lost workers by itself, and sends no code.  It returns a chunk only at its end,
-and cannot stop a running one.  The subclasses for Dask and Ray add both, through a :class:`Line`.
+and cannot stop a running one.  The subclass for Dask adds both, through a :class:`Line`.
 If a worker hands back a chunk that a lost one has begun, only its unfinished cases are sent again.
 """
 

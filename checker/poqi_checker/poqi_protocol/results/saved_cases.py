@@ -36,7 +36,6 @@ from poqi_checker.poqi_protocol.results.verdicts import (
     Views,
 )
 from poqi_checker.question import Question
-from poqi_common.arguments import spell_argument
 from poqi_common.file_kinds import MARK
 from poqi_common.fileio import write_file
 from poqi_common.words import first_of
@@ -191,11 +190,7 @@ class CaseFolder:
 
     def _compare(self, there: Mapping[str, Json], here: Mapping[str, Json]) -> None:
         """Refuse the folder if its description differs from that of this check."""
-        differences = list(list_differences(there, here))
-        if sorted(str(one.get("engine")) for one in (there, here)) == ["auto", "fast"]:
-            ray, engine = spell_argument("ray"), spell_argument("engine")
-            differences.append(f"without {engine}, {ray} chooses fast")
-        if differences:
+        if differences := list(list_differences(there, here)):
             raise self._refusal(f"has the cases of another check ({'; '.join(differences)})")
 
     def _refusal(self, reason: str) -> QuestionError:
