@@ -43,7 +43,7 @@ def test_the_page_has_settings_accuracy_properties_and_rewards_in_this_order() -
         f"PoQI {100 * result.accuracy['poqi']:.2f} %",
         f"majority {100 * result.accuracy['majority']:.2f} %",
         "The simulation gave up 2 samples, beginning with sample 0.",
-        "agreement holds but only",
+        "agreement not violated but only",
         "first honest node, node 0 (ann), at 4 points of the run. ann",
         "joe liar",
         "The models",

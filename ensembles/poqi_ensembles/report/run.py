@@ -139,7 +139,7 @@ def properties_section(
         tag(
             "tr",
             tag("th", name, scope="row"),
-            tag(f"td.{verdict}", verdict),
+            tag("td.violated" if verdict == "violated" else "td", verdict),
             tag("td", shortened(details, 200)),
         )
         for name, verdict, details in verdict_rows(findings, judge_run(run))

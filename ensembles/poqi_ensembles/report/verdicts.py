@@ -30,17 +30,20 @@ def describe_interventions(count: int, first: Hashable) -> list[str]:
 
 
 def verdict_rows(vote: VoteFindings, verdicts: RunVerdicts) -> Iterator[tuple[str, str, str]]:
-    """Yield ``(property, verdict, details)``; further details have rows without a property."""
+    """Yield ``(property, verdict, details)``; further details have rows without a property.
+
+    One run cannot show that a property holds, so the verdict is at best ``not violated``.
+    """
     reservations = _list_reservations(verdicts)
     for name, failed in verdicts.failed_samples.items():
         details = reservations.get(name, "")
         if failed:
             first = name_of_sample(vote, failed[0])
             details = f"on {counted(len(failed), 'sample')}, first on sample {first}"
-        yield name, verdicts.by_property[name], details
+        yield name, "violated" if failed else "not violated", details
     for samples, ending in (
         *_split_deadlocks(vote, verdicts),
-        (verdicts.left_behind, "had a node left behind while others decided"),
+        (verdicts.left_behind, "left a node behind while others decided"),
         (verdicts.open_conflicts, "ended in a conflict that no rule resolved"),
         (verdicts.without_label, "ended without a label, as all nodes agreed"),
     ):
@@ -54,7 +57,7 @@ def _split_deadlocks(
     """Yield the samples that no honest node has finished, in groups with the words for each."""
     # Nodes with ballots change their leader in vain, and edited rules can get stuck in any way.
     is_published = vote.evidence is None and not vote.edited_rules
-    ending = "deadlocked: no quorum, and no view change" if is_published else "deadlocked"
+    ending = "deadlocked: no quorum, no view change" if is_published else "deadlocked"
     if vote.run and vote.run.settings:
         config = vote.run.settings.config
         yield verdicts.stuck_by_crash, f"got stuck under a crashed {name_leading_role(config)}"
@@ -64,9 +67,9 @@ def _split_deadlocks(
 
 
 def _list_reservations(verdicts: RunVerdicts) -> dict[str, str]:
-    """Return the name of a property -> what its ``holds`` leaves out."""
+    """Return the name of a property -> what its ``not violated`` leaves out."""
     reservations = {}
-    uncounted = ["conflict samples"] if verdicts.disagreements else []
+    uncounted = ["conflicts"] if verdicts.disagreements else []
     if verdicts.left_behind:
         reservations["agreement"] = "but only among the nodes that were not left behind"
         uncounted.append("the simulation's gaps")

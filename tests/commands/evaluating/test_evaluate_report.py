@@ -58,11 +58,11 @@ PoQI is ahead on 0 samples, majority on 1.
 So majority's lead may be chance (p = 1.000).
 
 In this run, at the 4 honest nodes:
-agreement    holds
-integrity    holds
-total-order  holds
-termination  violated  on 1 sample, first on sample s
-                       1 sample ended in a conflict that no rule resolved
+agreement    not violated
+integrity    not violated
+total-order  not violated
+termination  violated      on 1 sample, first on sample s
+                           1 sample ended in a conflict that no rule resolved
 
 To see how termination fails:
   poqi evaluate --outputs votes.csv --profile paper --explain s

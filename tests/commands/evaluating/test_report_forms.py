@@ -232,7 +232,7 @@ def test_a_disagreement_is_not_counted_as_undecided(poqi) -> None:
     text = poqi(f"{command} --html page.html --save-labels agreed.csv")[0]
     ends = pd.read_csv("agreed.csv").decided_by.value_counts()
     assert f"undecided {ends['undecided']}, disagreement 1\n" in text
-    assert "agreement    violated  on 1 sample, first on sample 470\n" in text
+    assert re.search(r"\nagreement +violated +on 1 sample, first on sample 470\n", text)
     page = flat(re.sub("<[^>]*>", " ", Path("page.html").read_text("utf-8")))
     assert "1 has different labels at honest nodes. 37 are undecided" in page
     assert f"Among all 480 samples: {ends['undecided']} are undecided" in page

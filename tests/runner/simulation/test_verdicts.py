@@ -174,17 +174,17 @@ def test_only_real_samples_that_all_nodes_finish_have_an_end(honest, expected) -
         (
             RunVerdicts(unfinished=(2,), left_behind=(2,)),
             {
-                "agreement": ("holds", "but only among the nodes that were not left behind"),
-                "total-order": ("holds", "(the simulation's gaps do not count)"),
+                "agreement": ("not violated", "but only among the nodes that were not left behind"),
+                "total-order": ("not violated", "(the simulation's gaps do not count)"),
                 "termination": ("violated", "on 1 sample, first on sample 2"),
-                "": ("", "1 sample had a node left behind while others decided"),
+                "": ("", "1 sample left a node behind while others decided"),
             },
         ),
         (
             RunVerdicts(disagreements=(1, 2)),
             {
                 "agreement": ("violated", "on 2 samples, first on sample 1"),
-                "total-order": ("holds", "(conflict samples do not count)"),
+                "total-order": ("not violated", "(conflicts do not count)"),
             },
         ),
         (
@@ -202,15 +202,17 @@ def test_only_real_samples_that_all_nodes_finish_have_an_end(honest, expected) -
 )
 def test_each_property_has_a_row_and_only_what_happened_has_details(verdicts, rows) -> None:
     vote = poqi.agree({name: [*"aba"] for name in ("ann", "bob", "eve", "joe")})
-    holding = dict.fromkeys(["agreement", "integrity", "total-order", "termination"], ("holds", ""))
-    expected = [(name, *row) for name, row in (holding | rows).items()]
+    kept = dict.fromkeys(
+        ["agreement", "integrity", "total-order", "termination"], ("not violated", "")
+    )
+    expected = [(name, *row) for name, row in (kept | rows).items()]
     assert [*verdict_rows(vote, verdicts)] == expected
 
 
 def test_a_deadlock_of_the_published_protocol_has_its_cause() -> None:
     vote = poqi.agree({name: [*"aba"] for name in ("ann", "bob", "eve", "joe")}, profile="paper")
     *_, (_, _, details) = verdict_rows(vote, RunVerdicts(unfinished=(2,), deadlocks=(2,)))
-    assert details == "1 sample deadlocked: no quorum, and no view change"
+    assert details == "1 sample deadlocked: no quorum, no view change"
 
 
 @pytest.mark.parametrize(
