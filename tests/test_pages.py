@@ -1,5 +1,6 @@
 """The documentation is true: commands work, output is as shown, files and links exist."""
 
+import json
 import re
 import runpy
 import shlex
@@ -15,6 +16,7 @@ import poqi_traces
 from poqi import Agreement
 from poqi.commands import COMMANDS, module_of
 from poqi.main import main
+from poqi_traces.text.run import mechanism, short_summary
 from tests.screens import assert_answer_is_on_screen
 from tests.soaking import scaled
 
@@ -114,20 +116,50 @@ def pictured_run(tmp_path_factory):
 
 
 @pytest.mark.slow  # Proves the repaired protocol.
-def test_the_first_command_of_the_readme_shows_the_finding_and_leads_to_its_run(
+def test_the_first_command_of_the_readme_shows_the_finding_and_tells_the_pictured_run(
     answer, pictured_run, tmp_path: Path
 ) -> None:
     (command,) = re.findall(r"&& poqi (.*)\n```", README.split("\n## ")[0])
     status, printed = answer(command.split())
     assert status == 0
+    assert printed.splitlines()[3].split() == ["published", "repaired"]
+    assert len(printed.splitlines()) < 23
     suggested = shlex.split(printed.splitlines()[-1])[1:]
     assert saved_by(suggested, tmp_path).run == pictured_run
     printed = " ".join(printed.split())
     assert "--profile paper synchronous" in printed
     assert "agreement violated holds" in printed
     assert "total order violated holds" in printed
-    assert "Messages carry no sample number" in printed
-    assert "for sample 0 towards sample 1" in printed  # The guide tells this other run apart.
+    assert [words for words in tell(pictured_run) if words not in printed] == []
+
+
+def tell(run) -> list[str]:
+    """Return the length of a run against agreement, its damage, and its cause."""
+    trace = poqi_traces.record(run, "agreement")
+    assert mechanism(trace)
+    return [f" {trace.steps} steps", short_summary(trace)[1:-1], mechanism(trace)]
+
+
+@pytest.mark.slow  # Proves the repaired protocol.
+def test_the_json_of_the_first_command_has_the_pictured_run(
+    pictured_run, tmp_path: Path, capsys
+) -> None:
+    capsys.readouterr()
+    assert main(["compare", "--paper", "--json"]) == 0
+    found = json.loads(capsys.readouterr().out)["published"]["results"]["agreement"]
+    told = f"{found['reason']} {found['cause']}"
+    assert [words for words in tell(pictured_run) if words not in told] == []
+    assert saved_by(shlex.split(found["command"])[1:], tmp_path).run == pictured_run
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("command", [[], ["check"]])
+def test_the_example_of_the_help_saves_the_pictured_run(
+    command: list[str], pictured_run, tmp_path: Path
+) -> None:
+    printed = subprocess.check_output([sys.executable, "-m", "poqi", *command, "--help"], text=True)
+    (example,) = re.findall(r"^  poqi (check .*) --trace \S+$", printed, re.M)
+    assert saved_by(example.split(), tmp_path).run == pictured_run
 
 
 def test_the_readme_finds_the_flaw_and_tries_a_fix(run_as_shown, answer) -> None:

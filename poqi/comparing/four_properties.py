@@ -26,7 +26,7 @@ from poqi.checking.scope_text import (
     describe_search,
     describe_tests,
 )
-from poqi.checking.spelling import build_request, spell_check, spell_violation
+from poqi.checking.spelling import build_request, spell_check
 from poqi.checking.unreached_notes import describe_unreached, list_unreached_fields
 from poqi.checking.verdict_table import WIDTH
 from poqi.checking.verdicts import SearchVerdict, build_verdict
@@ -38,7 +38,12 @@ from poqi_checker.poqi_protocol.planner.notes import (
     list_obstacles,
     select_main_notes,
 )
-from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, QuestionResult
+from poqi_checker.poqi_protocol.results.verdicts import (
+    SINGLE_RUNS,
+    CheckMethod,
+    PropertyResult,
+    QuestionResult,
+)
 from poqi_checker.progress import Progress, SearchProgress
 from poqi_checker.question import (
     MOST_INSTANCES,
@@ -52,7 +57,7 @@ from poqi_common.core_edits import list_edit_fields
 from poqi_common.errors import CommandError, Exit
 from poqi_common.interrupt import ctrl_c_ends_searches
 from poqi_common.parallel import in_background
-from poqi_common.terminal import end_with, fitted, join_paragraphs, table
+from poqi_common.terminal import fitted, join_paragraphs, table
 from poqi_common.words import counted, joined
 from poqi_core.config import ConfigError
 from poqi_core.properties import OF_THE_PAPER, Property
@@ -122,23 +127,22 @@ class PaperComparison:
         }
 
     def as_text(self, *, is_verbose: bool) -> str:
-        """Return each violation with its command, the scope, the table, and the next step."""
-        lines = [*self._explain_verdicts()]
+        """Return the table, the reasons for its verdicts, and the next step.
+
+        The verbose reasons are longer than a screen, and so stand above the table.
+        """
+        lines = [*self._explain_verdicts(with_commands=is_verbose)]
         if self.if_named:
             lines.append(self._describe_named_samples())
         for heading, scope in self._columns.items():
             notes = [*failure_notes(scope.question, scope.answer), *describe_unreached(scope)]
             shown = notes if is_verbose else select_main_notes(notes, list_obstacles(scope.answer))
             lines += [f"note ({heading}): {note}" for note in shown]
-        ending = self._suggest_next()
         if is_verbose:
-            lines += ["", self._tabulate_scope()]
+            parts = [*lines, "", self._tabulate_scope()], self._tabulate_verdicts()
         else:
-            ending[:0] = self._describe_premises(), ""
-        reasons, verdicts, further = (
-            fitted("\n".join(part)) for part in (lines, self._tabulate_verdicts(), ending)
-        )
-        return join_paragraphs([reasons, end_with(verdicts, further)])
+            parts = self._tabulate_verdicts(), [*lines, self._describe_premises()]
+        return join_paragraphs(fitted("\n".join(part)) for part in (*parts, self._suggest_next()))
 
     def _tabulate_verdicts(self) -> list[str]:
         question = self.published.question
@@ -159,19 +163,25 @@ class PaperComparison:
             lines[-1:-1] = ["", "Stronger than validity, and not in the paper:"]
         return [title, describe_faults(self.published), "", *lines]
 
-    def _explain_verdicts(self) -> Iterator[str]:
+    def _explain_verdicts(self, *, with_commands: bool) -> Iterator[str]:
         for heading, scope in self._columns.items():
-            earlier_cause = ""
+            earlier_run, earlier_cause = None, ""
             for entry in _list_verdicts(scope):
-                name = _spell_out(entry.name)
+                name, result = _spell_out(entry.name), entry.result
                 if scope is self.repaired:
                     name += f" ({heading})"
-                if entry.result.predictions is not None:
-                    what, cause = _describe_violation(entry.result)
-                    why = "The cause is the same." if cause and cause == earlier_cause else cause
-                    earlier_cause = cause
-                    yield f"{name}: {what}. {why}".rstrip()
-                    yield f"  {spell_violation(scope.profile, scope.question, entry.result)}"
+                if result.predictions is not None:
+                    if result.run is not None and result.run == earlier_run:
+                        yield f"{name}: the same run violates it."
+                    else:
+                        what, cause = _describe_violation(result)
+                        why = (
+                            "The cause is the same." if cause and cause == earlier_cause else cause
+                        )
+                        earlier_run, earlier_cause = result.run, cause
+                        yield f"{name}: {what}. {why}".rstrip()
+                    if with_commands:
+                        yield f"  {_spell(scope, result)}"
                 elif entry.detail:
                     row = entry.as_row()
                     yield f"{name}: {row.verdict}; {row.reason or row.details[0]}."
@@ -226,11 +236,29 @@ class PaperComparison:
         if not violated:
             command = spell_check(QuestionRequest(question.nodes, question.faults))
             return ["Next, check the further properties:", f"  {command}"]
-        request = build_request(self.published.profile, question, violated[0].name)
+        name = violated[0].name
+        (result,) = (one for one in self.published.answer.results if one.name == name)
         return [
-            f"Next, find a short run that violates {_spell_out(violated[0].name)}, and save it:",
-            f"  {spell_check(request, trace='out.itf.json')}",
+            f"Next, save the run that violates {_spell_out(name)}:",
+            f"  {_spell(self.published, result, trace='out.itf.json')}",
         ]
+
+
+def _ask_for_run(question: Question, result: PropertyResult) -> Question:
+    """Return the question whose answer shows a violation: that about its property alone.
+
+    If it took a search to find the violation, the question keeps only its case.
+    """
+    asked = question.about([one for one in question.properties if one.name == result.name])
+    if result.method in SINGLE_RUNS or result.predictions is None:
+        return asked
+    return replace(asked, predictions=parse_patterns(",".join(result.predictions)))
+
+
+def _spell(scope: Scope, result: PropertyResult, **settings: object) -> str:
+    """Return the command that shows the run of a violation."""
+    asked = _ask_for_run(scope.question, result)
+    return spell_check(build_request(scope.profile, asked, result.name), "check", **settings)
 
 
 def _spell_out(name: str) -> str:
@@ -238,7 +266,7 @@ def _spell_out(name: str) -> str:
 
 
 def _list_verdicts(scope: Scope) -> list[SearchVerdict]:
-    """Return the verdicts; each run has a command, which tells its length."""
+    """Return the verdicts; the length of a run is told with the run."""
     return [
         replace(build_verdict(scope.question, scope.answer, result), tells_steps=False)
         for result in scope.answer.results
@@ -247,13 +275,13 @@ def _list_verdicts(scope: Scope) -> list[SearchVerdict]:
 
 def _describe_violation(result: PropertyResult) -> tuple[str, str]:
     """Say who lies in the violating run and what goes wrong, and which rules let that happen."""
-    is_scripted = result.method is CheckMethod.KNOWN_ATTACK
+    kind = result.method_name if result.method is CheckMethod.KNOWN_ATTACK else "run"
     if result.run is None or result.run.config.nodes > _MOST_EXPLAINED:
-        return f"a {result.method_name if is_scripted else 'run'} violates it", ""
+        return f"a {kind} violates it", ""
     trace = poqi_traces.record(result.run, result.name)
-    sentence = short_summary(trace)
-    lead = f"in a {result.method_name}, " if is_scripted else ""
-    return lead + sentence[0].lower() + sentence[1:].removesuffix("."), mechanism(trace)
+    sentence = short_summary(trace).removesuffix(".")
+    lead = f"in a {kind} of {counted(len(result.run.deliveries), 'step')}"
+    return f"{lead}, {sentence[0].lower()}{sentence[1:]}", mechanism(trace)
 
 
 def _list_reasons(result: PropertyResult) -> dict[str, str | None]:
@@ -269,7 +297,7 @@ def _list_fields(scope: Scope) -> dict[str, object]:
             "verdict": result.verdict.value,
             "vacuous": result.vacuous,
             **_list_reasons(result),
-            "command": spell_violation(scope.profile, scope.question, result),
+            "command": None if result.predictions is None else _spell(scope, result),
         }
         for result in scope.answer.results
     }
@@ -291,7 +319,8 @@ def compare_with_repair(request: PaperComparisonRequest) -> PaperComparison:
     """
     started = time.monotonic()
     nodes, faults = request.size
-    limits = replace(request.search.build_limits(nodes), shortest_work=0, shows_runs=False)
+    of_a_check = request.search.build_limits(nodes)
+    limits = replace(of_a_check, shortest_work=0, shows_runs=False, shrinks=False)
     names = tuple(_MEANINGS) if request.is_full else OF_THE_PAPER
     questions = {
         profile: _build_question(nodes, faults, profile, names)
@@ -300,13 +329,13 @@ def compare_with_repair(request: PaperComparisonRequest) -> PaperComparison:
 
     def check_profile(profile: str, workers: int, tell: _Teller) -> Scope:
         question = questions[profile]
-        shared = replace(limits, workers=workers, shrinks=nodes <= _MOST_EXPLAINED)
         try:
-            # Of these runs only the predictions are shown.
-            answered = answer(question, replace(shared, shrinks=False).since(started), tell)
+            answered = answer(question, replace(limits, workers=workers).since(started), tell)
         except QuestionError as error:
             raise CommandError(str(error)) from error
-        answered = _find_runs_of_commands(question, answered, shared.since(started), tell)
+        if nodes <= _MOST_EXPLAINED:
+            left = replace(of_a_check, workers=workers).since(started)
+            answered = _find_runs_of_commands(question, answered, left, tell)
         return Scope(profile, question, answered)
 
     def check_published() -> tuple[Scope, tuple[Scope, ...]]:
@@ -361,7 +390,7 @@ def _check_named_samples(published: Scope, limits: Limits) -> tuple[Scope, ...]:
     scopes = []
     for nodes in sizes:
         asked = replace(question, nodes=nodes, readings=readings, properties=violated)
-        answered = answer(asked, replace(limits, workers=1, shrinks=False).since(started))
+        answered = answer(asked, replace(limits, workers=1).since(started))
         scopes.append(Scope(published.profile, asked, answered))
     return tuple(scopes)
 
@@ -386,16 +415,15 @@ def _find_runs_of_commands(
 ) -> QuestionResult:
     """Return ``answered`` with the runs that the printed commands show.
 
-    A command checks one property in one instance, and so may find another run.  If a limit ends
-    that search, the result has no run.
+    A command checks one property, and shortens its run.  If a limit ends that check, the result has
+    no run.
     """
     started = time.monotonic()
     results = []
-    for entry, result in zip(question.properties, answered.results, strict=True):
-        if result.predictions is not None and result.method is not CheckMethod.KNOWN_ATTACK:
-            predictions = parse_patterns(",".join(result.predictions))
-            asked = replace(question, predictions=predictions, properties=(entry,))
-            (shown,) = answer(asked, limits.since(started), tell).results
-            result = replace(result, run=shown.run, method=shown.method or result.method)
+    for result in answered.results:
+        if result.predictions is not None:
+            (shown,) = answer(_ask_for_run(question, result), limits.since(started), tell).results
+            predictions = shown.predictions or result.predictions
+            result = replace(result, run=shown.run, predictions=predictions)
         results.append(result)
     return replace(answered, results=tuple(results))

@@ -21,7 +21,7 @@ CORE = Path(poqi_core.__path__[0]).resolve()
 """Folder with the rules of the protocol."""
 
 _PACKAGES = ("", "checker", "traces", "runner", "ensembles", "extensions", "cluster")
-"""Folders of the repository that contain Python packages; releases up to 0.17 had the last."""
+"""Folders of the repository that contain Python packages; only older commits have the last."""
 
 _PATH = re.compile(r" \([^()]*\.py(, line \d+)?\)")
 """The place of an exception, which is in a temporary folder or in the checker."""

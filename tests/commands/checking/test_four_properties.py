@@ -143,16 +143,20 @@ def test_side_by_side_each_violation_has_a_command_that_shows_it(capsys) -> None
 @pytest.mark.parametrize("size", ["-n 4 -f 1", "-n 5 -f 1", *in_soak("-n 7 -f 2")])
 def test_side_by_side_the_flaw_has_its_cause(size, tmp_path, capsys, monkeypatch) -> None:
     """The run that the printed command finds has that cause, and is safe without it."""
+    cause, cure = r"Messages carry no sample number, so node \d", "name_sample=yes"
+    if size == "-n 5 -f 1":  # With N > 3f+1, a shorter run needs only one sample.
+        cause, cure = "The quorums .* share no honest node", "quorum=intersecting"
     monkeypatch.setenv("COLUMNS", "1000")
     assert main(["compare", "--paper", *size.split()]) == 0
     lines = capsys.readouterr().out.partition("\nagreement: ")[2].splitlines()
-    assert re.search(r"lied, so .*\. Messages carry no sample number, so node \d", lines[0])
-    assert lines[2].endswith(". The cause is the same.")
-    for command in lines[1], lines[3]:
+    assert re.search(rf"lied, so .*\. {cause}", lines[0])
+    assert lines[1].endswith((": the same run violates it.", ". The cause is the same."))
+    suggested = lines[-1].partition(" --trace")[0]
+    for command in suggested, suggested.replace("agreement", "total-order"):
         trace = str(tmp_path / "run.itf.json")
         assert main([*shlex.split(command)[1:], "--trace", trace]) == 1
         assert lines[0].partition(". ")[2] in " ".join(capsys.readouterr().out.split())
-        assert main(["trace", "replay", trace, "--reading", "name_sample=yes"]) == 1
+        assert main(["trace", "replay", trace, "--reading", cure]) == 1
         assert "no longer violates" in capsys.readouterr().out
 
 
@@ -176,7 +180,8 @@ def test_side_by_side_named_samples_are_checked_only_on_request(capsys, monkeypa
     main(["compare", "--paper", "-n", "2", "-f", "0", "--workers", "1", "--verbose"])
     verbose = capsys.readouterr().out
     assert any(named)
-    assert first.partition("\n\nagreement: ")[2].partition("\nvalidity")[0] in verbose
+    (told,) = re.findall(r"agreement: in a run .*?\. ", " ".join(first.split()))
+    assert told in " ".join(verbose.split())
     assert ("participation" in first, "participation" in verbose) == (False, True)
     assert "a sample number (the reading name_sample=yes), agreement" in verbose
     assert ("\n  trusted " in first, "\n  trusted " in verbose) == (False, True)
@@ -204,7 +209,7 @@ def test_the_first_run_is_kept_on_request(capsys) -> None:
 
 @pytest.fixture
 def side_by_side(capsys, monkeypatch):
-    """Return a function from violations of ``paper`` and options to the lines below the table."""
+    """Return a function from violations of ``paper`` and options to the lines around the table."""
     monkeypatch.setenv("COLUMNS", "1000")
     monkeypatch.setattr(four_properties, "failure_notes", lambda *_: ())  # They test the rules.
 
@@ -217,12 +222,14 @@ def side_by_side(capsys, monkeypatch):
             for place, result in enumerate(results):
                 if result.name in violated and not question.config.uses_evidence:
                     results[place] = replace(
-                        result, verdict=Verdict.VIOLATED, predictions=("?AAB",)
+                        result,
+                        verdict=Verdict.VIOLATED,
+                        predictions=("?AAB",),
+                        method=CheckMethod.RANDOM_RUN,
                     )
             return replace(unanswered(question, None), results=tuple(results))
 
         monkeypatch.setattr(four_properties, "answer", answer)
-        monkeypatch.setattr(four_properties, "parse_patterns", lambda text: None)
         assert main(["compare", "--paper", "--workers", "1", *options.split()]) == 0
         reasons, _, rest = capsys.readouterr().out.partition("The paper's four properties")
         return [*reasons.splitlines(), *rest.partition("\ntotal order  ")[2].splitlines()[2:]]
@@ -231,11 +238,9 @@ def side_by_side(capsys, monkeypatch):
 
 
 def test_side_by_side_a_violation_has_its_sentence_and_its_command(side_by_side) -> None:
-    assert side_by_side("agreement")[:3] == [
+    assert side_by_side("agreement", "--verbose")[:2] == [
         "agreement: a run violates it.",
-        "  poqi check -n 4 -f 1 --samples 1 --network rounds --predictions '?AAB' "
-        "--property agreement --first",
-        "",
+        "  poqi check -n 4 -f 1 --samples 2 --network rounds --property agreement",
     ]
 
 
@@ -297,10 +302,11 @@ def test_side_by_side_only_an_equal_cause_is_called_the_same(side_by_side, monke
 def test_side_by_side_a_result_without_a_run_has_no_cause(capsys, monkeypatch) -> None:
     def answer(question, *_):
         holds = PropertyResult("validity", Verdict.HOLDS, method=CheckMethod.ASSUMED, reason="so")
+        pattern = "?" + "A" * (question.nodes - 1)
         results = [
             holds
             if entry.name == holds.name
-            else PropertyResult(entry.name, Verdict.VIOLATED, predictions=("?AAB",) * 2)
+            else PropertyResult(entry.name, Verdict.VIOLATED, predictions=(pattern,) * 2)
             for entry in question.properties
         ]
         return replace(unanswered(question, None), results=tuple(results))
@@ -328,7 +334,7 @@ def test_above_seven_nodes_a_run_is_neither_shrunk_nor_explained(
     def answer(question, limits, *_):
         shrinks.append(limits.shrinks)
         pattern = "?" + "A" * (nodes - 1)
-        run = SimpleNamespace(config=question.config)
+        run = SimpleNamespace(config=question.config, deliveries=(None, None))
         results = [
             PropertyResult(entry.name, Verdict.VIOLATED, run=run, predictions=(pattern,) * 2)
             for entry in question.properties
@@ -342,20 +348,23 @@ def test_above_seven_nodes_a_run_is_neither_shrunk_nor_explained(
     monkeypatch.setattr(four_properties, "mechanism", lambda _: "")
     assert main(["compare", "--paper", "-n", str(nodes), "-f", "1", "--workers", "1"]) == 0
     printed = capsys.readouterr().out
-    assert any(shrinks) == ("agreement: node 0 lied." in printed) == is_explained
+    assert any(shrinks) == (": in a run of 2 steps, node 0 lied." in printed) == is_explained
     assert f"  poqi check -n {nodes} -f 1 --samples 2 --network rounds --predictions " in printed
 
 
 @pytest.mark.parametrize(
-    ("again", "words"), [(None, "a random run violates it"), (CheckMethod.COMPOSED, "case by case")]
+    ("method", "words"),
+    [(CheckMethod.RANDOM_RUN, "a random run violates it"), (CheckMethod.COMPOSED, "case by case")],
 )
 def test_a_violation_keeps_its_method_if_a_limit_ends_the_search_for_its_run(
-    again, words, monkeypatch, capsys
+    method, words, monkeypatch, capsys
 ):
+    """Only a violation that took a search is sought again in its own case."""
+    is_searched = method is CheckMethod.COMPOSED
+
     def answer(question, *_):
-        is_again = question.predictions is not None
-        method = again if is_again else CheckMethod.RANDOM_RUN
-        if method is None:
+        if len(question.properties) == 1:
+            assert (question.predictions is not None) == is_searched
             return unanswered(question, Resource.SECONDS)
         results = [
             PropertyResult(entry.name, Verdict.VIOLATED, predictions=("?AAA",) * 2, method=method)
@@ -368,6 +377,7 @@ def test_a_violation_keeps_its_method_if_a_limit_ends_the_search_for_its_run(
     main(["compare", "--paper", "--verbose", "--workers", "1"])
     scope = " ".join(capsys.readouterr().out.partition("\nScope\n")[2].split())
     assert scope.startswith(f"published {words}")
+    assert ("--predictions '?AAA,?AAA'" in scope) == is_searched
     assert "assumed every model answers in the same round" in scope
 
 

@@ -187,4 +187,4 @@ def test_the_comparison_with_the_paper_says_what_validity_assumes() -> None:
     result = PropertyResult("validity", Verdict.HOLDS, method=CheckMethod.ASSUMED, reason="links")
     assumed = replace(scope, answer=replace(scope.answer, results=(result,)))
     text = PaperComparison(assumed, scope).as_text(is_verbose=False)
-    assert text.startswith("validity: holds; assumed: reliable links.\n")
+    assert "\nvalidity: holds; assumed: reliable links.\n" in text
