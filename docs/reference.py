@@ -297,18 +297,9 @@ def _section(title: str, lines: str) -> str:
 _GIVENS = """\
 # What the searches take as given
 
-A search cannot try everything, so each `holds` rests on statements about the rules. They are
-true of the shipped rules, and an edit can make one false. `--verbose` names the premises of
-a check's shortcuts, and what it has watched, in the same words.
-
-A *watched* statement is checked in every step that the search takes. A *tested* one is tried
-on [random events](reductions.md#only-tested), which can miss a rare state.
-
-By default, an edit of the published protocol gets the plain or the reduced search, with no shortcut
-whose premise is only tested. With `--engine views` or `--abstract`, its `holds` says `premises only
-tested`. The scope names [the list of lies](reductions.md#the-limits-of-every-search), so the tests
-of scores and further lies are only alarms for what lies beyond it.
-Every method needs a pure `step`.
+These are the premises of [the methods](reductions.md#the-methods), one by one, in the words of
+`--verbose`. An edit can make one false. A *watched* statement is checked in every step that the
+search takes. A *tested* one is tried on [random events](reductions.md#only-tested).
 
 | taken as given | by which searches | how that is checked | if it is false |
 | --- | --- | --- | --- |"""

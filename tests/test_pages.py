@@ -16,6 +16,8 @@ import poqi_traces
 from poqi import Agreement
 from poqi.commands import COMMANDS, module_of
 from poqi.main import main
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult
+from poqi_checker.verdict import Verdict
 from poqi_traces.text.run import mechanism, short_summary
 from tests.screens import assert_answer_is_on_screen
 from tests.soaking import scaled
@@ -419,6 +421,22 @@ def test_the_pages_that_the_code_names_exist() -> None:
     }
     assert len(named) > 5
     assert [name for name in sorted(named) if not (ROOT / name).exists()] == []
+
+
+def test_one_page_has_a_row_for_each_method_that_a_verdict_can_name() -> None:
+    page = (ROOT / "docs" / "design" / "reductions.md").read_text(encoding="utf-8")
+    section = page.partition("\n## The methods\n")[2].partition("\n## ")[0]
+    first_cells = " ".join(re.findall(r"^\| (.*?) \|", section, re.M))
+    names = (PropertyResult("", Verdict.HOLDS, method=one).method_in_words for one in CheckMethod)
+    # The row of a verdict spells this one out, as the table does.
+    spelled = (name.replace("proof and", "proof (z3, Dolev and Strong) and") for name in names)
+    assert [name for name in spelled if f"`{name}`" not in first_cells] == []
+    tests = re.findall(
+        r"`(?:tests/)?((?:\w+/)+(?:test_\w+\.py)?)`", page.partition("## What is")[0]
+    )
+    folders = ROOT / "tests", ROOT / "tests" / "checker"
+    assert tests
+    assert [name for name in tests if not any((one / name).exists() for one in folders)] == []
 
 
 @pytest.mark.slow  # Starts other programs.
