@@ -1,4 +1,4 @@
-"""How far an accuracy can be trusted: its 95 % interval, and a paired test between two methods."""
+"""How far an accuracy can be trusted: its 95 % interval, and how it compares with another."""
 
 from collections.abc import Sequence
 from math import pi, sqrt, tan
@@ -12,17 +12,18 @@ from poqi_runner.voting.weights import Floats
 SIGNIFICANCE = 0.05
 """The p-value below which PoQI says that one figure beats another."""
 
+_Z = NormalDist().inv_cdf(1 - SIGNIFICANCE / 2)
+
 
 def interval_over_samples(share: float, samples: int) -> tuple[float, float]:
     """Return Wilson's 95 % interval of a share.
 
     If a sample can be partly right, as at some of the nodes, the interval errs on the wide side.
     """
-    z = NormalDist().inv_cdf(1 - SIGNIFICANCE / 2)
-    centre = share * samples + z**2 / 2
-    radius = z * sqrt(samples * share * (1 - share) + z**2 / 4)
-    low = (centre - radius) / (samples + z**2)
-    high = (centre + radius) / (samples + z**2)
+    centre = share * samples + _Z**2 / 2
+    radius = _Z * sqrt(samples * share * (1 - share) + _Z**2 / 4)
+    low = (centre - radius) / (samples + _Z**2)
+    high = (centre + radius) / (samples + _Z**2)
     # Rounding must not leave a share of 0 or 1 outside.
     return max(0.0, min(low, share)), min(1.0, max(high, share))
 
@@ -31,6 +32,19 @@ def interval_over_seeds(shares: Sequence[float]) -> tuple[float, float]:
     """Return Student's 95 % interval for the mean of at least two shares."""
     radius = _t_quantile(len(shares) - 1) * stdev(shares) / sqrt(len(shares))
     return max(0.0, mean(shares) - radius), min(1.0, mean(shares) + radius)
+
+
+def interval_of_difference(differences: Floats) -> tuple[float, float]:
+    """Return the 95 % interval for the mean of paired differences, each from -1 to 1.
+
+    It is Wald's interval after two samples are added, one in favour of each side (Bonett and Price,
+    Adjusted Wald confidence interval for a difference of binomial proportions based on paired data,
+    2012).  So it keeps its coverage, and a width, if the two sides hardly ever differ.
+    """
+    adjusted = np.append(differences, [-1, 1])
+    radius = _Z * float(adjusted.std()) / sqrt(len(adjusted))
+    centre = float(adjusted.mean())
+    return max(-1.0, centre - radius), min(1.0, centre + radius)
 
 
 def _t_quantile(freedom: int) -> float:

@@ -10,6 +10,7 @@ from scipy import stats
 
 import poqi
 from poqi_runner.voting.significance import (
+    interval_of_difference,
     interval_over_samples,
     interval_over_seeds,
     p_as_text,
@@ -24,6 +25,36 @@ def test_the_interval_over_samples_is_wilsons(right: int, samples: int) -> None:
         stats.binomtest(right, samples).proportion_ci(0.95, "wilson")
     )
     assert 0 <= low <= right / samples <= high <= 1
+
+
+def test_the_interval_of_a_difference_has_the_formula_of_bonett_and_price() -> None:
+    gained, lost, samples = 14, 5, 100
+    up, down = (gained + 1) / (samples + 2), (lost + 1) / (samples + 2)
+    radius = stats.norm.ppf(0.975) * np.sqrt((up + down - (up - down) ** 2) / (samples + 2))
+    differences = np.repeat([1.0, -1.0, 0.0], [gained, lost, samples - gained - lost])
+    expected = up - down - radius, up - down + radius
+    assert interval_of_difference(differences) == pytest.approx(expected)
+
+
+@pytest.mark.parametrize(
+    ("samples", "chances"),
+    [
+        (1000, {1: 0.02, -1: 0.011}),
+        (500, {1: 0.004, -1: 0.0}),  # Two methods that hardly ever differ.
+        (30, {1: 0.3, -1: 0.1}),
+        (10, {1: 0.05, -1: 0.2}),
+        (300, {1: 0.02, 0.6: 0.1, 0.2: 0.1, -0.4: 0.05}),  # Nodes or seeds differ.
+    ],
+)
+def test_the_interval_of_a_difference_covers_the_true_one(samples: int, chances: dict) -> None:
+    true = sum(value * chance for value, chance in chances.items())
+    weights = [*chances.values(), 1 - sum(chances.values())]
+    drawn = np.random.default_rng(0).choice([*chances, 0.0], (2000, samples), p=weights)
+    low, high = np.transpose([*map(interval_of_difference, drawn)])
+    assert np.mean((low <= true) & (true <= high)) >= 0.94
+    assert ((low <= drawn.mean(axis=1)) & (drawn.mean(axis=1) <= high)).all()
+    # An interval from -1 to 1 would cover it too.
+    assert np.mean(high - low) < 1.4 * 2 * 1.96 * drawn.mean(axis=1).std()
 
 
 @pytest.mark.parametrize("seeds", [2, 3, 10, 200])
