@@ -13,6 +13,7 @@ _ANSWERS = (
     (r"check", [_VERDICT]),
     (r"certify .*--witness", [r"^paper: \w+$", r"^hardened: \w+$"]),
     (r"certify", [r"^% of samples +certified", r"^PoQI, hardened"]),
+    (r"experiment .*--costs", [r"^method +accuracy", r"^method +messages"]),
     (r"experiment", [r"^method +accuracy", r"^  \S.* \d+\.\d\d–\d+\.\d\d"]),
     (r"robustness", [r"^right labels in %", r"^nobody lies", r"^If one of your"]),
     (r"evaluate .*--explain", [r"^Sample \d+ "]),

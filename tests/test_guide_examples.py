@@ -188,8 +188,8 @@ def test_changing_a_rule(clone) -> None:
 
 @pytest.mark.slow
 def test_weighting_the_votes(clone) -> None:
-    assert follow(REWARDS) == [0, 0, 0, 1, 0]
-    assert is_unedited()
+    assert follow(REWARDS) == [0, 0, 0, 1, 0, 0]
+    assert "67,378" in Path("table.tex").read_text(encoding="utf-8")
 
 
 @pytest.mark.slow

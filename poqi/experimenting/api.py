@@ -43,6 +43,7 @@ def experiment(
     store: str | Path | None = None,
     workers: int | None = None,
     simulate: bool = False,
+    costs: bool = False,
     unchanged: str | Path | None = None,
     kind: str | None = None,
     classes: GivenClasses = (),
@@ -76,6 +77,8 @@ def experiment(
         store: the folder for finished runs; by default in PoQI's cache folder.
         workers: the number of processes; by default one for each core.
         simulate: as for :func:`poqi.evaluate`, in each run of a protocol.
+        costs: True to give each row the messages, bytes and message delays of a sample.  The
+            protocols then run as with ``simulate``.
         unchanged: the rules on which a method such as ``unchanged:paper`` runs, to be compared with
             your edit: a commit, or a copy of the folder ``poqi_core``; by default the last commit.
         kind: ``votes``, ``probabilities``, ``logits``, or None to infer it.
@@ -109,6 +112,7 @@ def experiment(
             store=None if store is None else Path(store),
             workers=workers,
             simulate=bool(simulate),
+            costs=bool(costs),
             unchanged=None if unchanged is None else str(unchanged),
         )
         source_options = spell_given_source(request.source)

@@ -53,7 +53,7 @@ def conduct_experiment(
     """
     reading, warnings = load_labelled_answers(request.source, keeps_probabilities=True)
     ensemble = build_ensemble(reading.labelled_scores(), request.faults)
-    ensemble = replace(ensemble, simulate=request.simulate)
+    ensemble = replace(ensemble, simulate=request.simulate or request.costs, costs=request.costs)
     outputs = ensemble.outputs
     liars = range(ensemble.faults + 1) if request.liars is None else request.liars
     design = design._replace(placements=place_liars(request, Voters.of(reading)))

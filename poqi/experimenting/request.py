@@ -43,6 +43,7 @@ class ExperimentRequest:
         store: the folder for finished runs; None for PoQI's cache folder.
         workers: the number of processes; None for one for each core.
         simulate: True to let each node of a protocol take every step.
+        costs: True to measure messages, bytes and delays, for which the nodes take every step.
         unchanged: the commit, or the copy of ``poqi_core``, for methods such as
             ``unchanged:paper``; None for the last commit.
     """
@@ -56,6 +57,7 @@ class ExperimentRequest:
     store: Path | None = None
     workers: int | None = None
     simulate: bool = False
+    costs: bool = False
     unchanged: str | None = None
 
     def __post_init__(self) -> None:

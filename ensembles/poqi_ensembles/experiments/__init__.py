@@ -7,5 +7,6 @@
   has passed the tests of :mod:`.premises`.  :mod:`.missing_votes` tells if it takes -1 for a class.
 - :mod:`.measurement`: one run.  :mod:`.schedule` makes all runs, and :mod:`.store` keeps them.
 - :mod:`.rows`: the statistics, and :mod:`.caveats`: what they do not show.
-- :mod:`.table` (with :mod:`.latex`), :mod:`.figure` and :mod:`.result` show them.
+- :mod:`.table` (with :mod:`.columns` and :mod:`.latex`), :mod:`.figure` and :mod:`.result` show
+  them.
 """

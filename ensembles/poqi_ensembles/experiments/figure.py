@@ -1,5 +1,7 @@
 """The figure of an experiment: accuracy against liars, with a panel for each attack.
 
+If the costs were measured, a last panel has accuracy against bytes.
+
 Each method has a marker of its own, so that the figure can be printed in grey.  All bars are
 intervals over the samples, also where the table has one over the seeds.
 
@@ -10,7 +12,9 @@ typeface, since colours and sizes from there can hide a method, or push the labe
 import io
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
-from math import ceil, nan
+from itertools import groupby
+from math import ceil, floor, log10, nan
+from operator import attrgetter
 from textwrap import fill
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -19,7 +23,7 @@ import numpy as np
 from poqi_common.errors import install_hint
 from poqi_common.file_kinds import MARK
 from poqi_common.words import counted
-from poqi_ensembles.experiments.rows import ExperimentRow, state_assumptions
+from poqi_ensembles.experiments.rows import ExperimentRow, has_costs, state_assumptions
 from poqi_runner.voting.significance import interval_over_samples
 
 if TYPE_CHECKING:
@@ -68,6 +72,9 @@ _LIARS_IN_FULL = 3
 """Up to this number all liars of a choice are named, and beyond it those that join the last one."""
 
 _PANELS_IN_A_ROW = 3
+
+_SERIES = attrgetter("title", "attack")
+"""What the rows of one line in the panel of costs have in common."""
 
 _DEEPEST = 3
 """How many times the range of the bars a panel may span, to show certified bounds."""
@@ -120,8 +127,9 @@ def draw(rows: Sequence[ExperimentRow], samples: int) -> "Figure":
     attacks = list(dict.fromkeys(row.attack for row in rows))
     methods = list(dict.fromkeys(row.title for row in rows))
     styles = _choose_styles(methods, are_joined=_are_numbered(rows))
-    lines = ceil(len(attacks) / _PANELS_IN_A_ROW)
-    columns = ceil(len(attacks) / lines)
+    panels = len(attacks) + has_costs(rows)
+    lines = ceil(panels / _PANELS_IN_A_ROW)
+    columns = ceil(panels / lines)
     width = _WIDTH if columns > 1 else _WIDTH / 2
     room = width / columns - _AXIS_LABELS
     with _use_own_style():
@@ -135,8 +143,10 @@ def draw(rows: Sequence[ExperimentRow], samples: int) -> "Figure":
             places = _label_liars(axes, panel, room)
             _draw_panel(axes, panel, samples, styles, places)
             axes.set_title(_wrap(attack, room), fontsize=_FONT_SIZE)
-            if number % columns == 0:
-                axes.set_ylabel("accuracy in %")
+        if has_costs(rows):
+            _draw_costs(figure.add_subplot(lines, columns, panels), rows, samples, styles, room)
+        for axes in figure.axes[::columns]:
+            axes.set_ylabel("accuracy in %")
         notes = [_name_numbered_liars(rows), *state_assumptions(rows)]
         legend_lines = _add_legend(figure, styles, notes, width)
         label_lines = max(map(_count_label_lines, figure.axes))
@@ -241,6 +251,53 @@ def _draw_panel(
             arrows = axes.add_line(style.make_bound(below, edge, "none"))
             arrows.set(marker=_ARROW, markersize=20, markerfacecolor=style.colour, label=_BELOW)
             axes.add_line(style.make_bound(below, edge, "none"))
+    _finish_panel(axes)
+
+
+def _draw_costs(
+    axes: "Axes",
+    rows: Sequence[ExperimentRow],
+    samples: int,
+    styles: dict[str, _Style],
+    room: float,
+) -> None:
+    """Draw a mark for each row; lines lead from the fewest liars to the most of each attack."""
+    fewest = min(row.liars for row in rows)
+    for (method, _), group in groupby(sorted(rows, key=_SERIES), _SERIES):
+        points, style = sorted(group, key=lambda row: row.liars), styles[method]
+        at = np.array([row.bytes for row in points], float)
+        accuracies = np.array([100 * row.accuracy for row in points])
+        bars = np.reshape([_compute_bar(row, samples) for row in points], (-1, 2))
+        axes.vlines(at, bars[:, 0], bars[:, 1], color=style.colour, linewidth=0.4)
+        line = axes.add_line(style.make_line(at.tolist(), accuracies.tolist()))
+        line.set(linewidth=0.6, markersize=0.55 * line.get_markersize(), label=method)
+        is_first = np.array([row.liars == fewest for row in points])
+        first = style.make_line(at[is_first].tolist(), accuracies[is_first].tolist())
+        axes.add_line(first).set_linestyle("none")
+    has_more = any(row.liars > fewest for row in rows)
+    title = "cost (small: more liars)" if has_more else "cost"
+    axes.set_title(_wrap(title, room), fontsize=_FONT_SIZE)
+    _label_bytes(axes, [row.bytes or 0.0 for row in rows])
+    _finish_panel(axes)
+
+
+def _label_bytes(axes: "Axes", sizes: Sequence[float]) -> None:
+    """Give the axis whole powers of ten at its ends, and 0 only if a method sends nothing."""
+    from matplotlib.ticker import EngFormatter, NullFormatter
+
+    positive = [size for size in sizes if size] or [1.0]
+    powers = range(floor(log10(min(positive))), ceil(log10(max(positive))) + 1)
+    ticks = [10.0**power for power in powers]
+    axes.set_xscale("symlog", linthresh=ticks[0] / 2, subs=range(2, 10))
+    axes.set_xlim(0.7 * ticks[0] if all(sizes) else -ticks[0] / 8, 1.4 * ticks[-1])
+    axes.set_xticks([0.0] * (not all(sizes)) + ticks)
+    axes.xaxis.set_major_formatter(EngFormatter(sep=""))
+    axes.xaxis.set_minor_formatter(NullFormatter())
+    axes.xaxis.get_minor_ticks()
+    axes.set_xlabel("bytes for a sample")
+
+
+def _finish_panel(axes: "Axes") -> None:
     axes.ticklabel_format(axis="y", useOffset=False)
     axes.grid(axis="y", color="0.9", linewidth=0.6)
     axes.set_axisbelow(True)

@@ -6,6 +6,7 @@ from typing import NamedTuple
 
 import numpy as np
 
+from poqi_core import Config
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_ensembles.experiments.lying import Conspiracy, RunSetting
 from poqi_ensembles.experiments.methods import (
@@ -16,9 +17,11 @@ from poqi_ensembles.experiments.methods import (
     ProtocolMethod,
     UsersMethod,
 )
+from poqi_runner.simulation.attacks import Attack
+from poqi_runner.simulation.costs import CostMeter, Costs, cost_of_broadcast
 from poqi_runner.simulation.evidence import EvidenceLog
 from poqi_runner.simulation.network import SendingOrder
-from poqi_runner.simulation.run import Simulation, decide_without_messages
+from poqi_runner.simulation.run import SimulatedRun, Simulation, decide_without_messages
 from poqi_runner.voting.accuracy import nodes_differ
 from poqi_runner.voting.decisions import UNDECIDED, count_decisions, find_invented
 from poqi_runner.voting.tally import Integers, find_unanswered
@@ -35,6 +38,9 @@ class Measurement(NamedTuple):
         decided_by: for a protocol, each way to decide -> its share of the samples.
         has_large_lies: True if a liar has sent two scores for a sample that differ by more than
             probabilities can.
+        no_label: the share of the samples without a label that all honest nodes have.
+        stuck: the share of the samples that a simulation gave up, because a node was stuck.
+        costs: None unless they were asked for.
     """
 
     right: Integers
@@ -42,6 +48,9 @@ class Measurement(NamedTuple):
     differ: float
     decided_by: Mapping[str, float]
     has_large_lies: bool
+    no_label: float | None = None
+    stuck: float | None = None
+    costs: Costs | None = None
 
     @property
     def accuracy(self) -> float:
@@ -55,6 +64,8 @@ class _Decisions(NamedTuple):
     labels: Integers
     decided_by: Sequence[str] = ()
     has_large_lies: bool = False
+    given_up: int = 0
+    costs: Costs | None = None
 
 
 def measure(
@@ -93,12 +104,16 @@ def _measure_one(
         decisions.labels[:, find_unanswered(outputs.votes)] = UNDECIDED
     is_right = decisions.labels == truth
     ways = count_decisions(decisions.decided_by) if decisions.decided_by else {}
+    differ = nodes_differ(decisions.labels)
     return Measurement(
         is_right.sum(axis=0),
         is_right.mean(axis=1).tolist(),
-        float(nodes_differ(decisions.labels).mean()),
+        float(differ.mean()),
         {way: count / outputs.samples for way, count in ways.items()},
         decisions.has_large_lies,
+        float((differ | (decisions.labels < 0).any(axis=0)).mean()),
+        decisions.given_up / outputs.samples,
+        decisions.costs,
     )
 
 
@@ -110,9 +125,24 @@ def _run_protocol(
     if method.is_counted(ensemble, liars) and not method.edits:
         labels, decided_by = decide_without_messages(config, vectors)
         return _Decisions(np.tile(labels, (config.nodes, 1)), decided_by)
-    attack = conspiracy.against_protocol(config)
-    run = Simulation(config, vectors, attack, SendingOrder(), is_plain=ensemble.simulate).run()
-    return _Decisions(run.labels, run.agreed.decided_by)
+    _, run, costs = _simulate(ensemble, config, vectors, conspiracy.against_protocol(config))
+    given_up = len(run.interventions)
+    return _Decisions(run.labels, run.agreed.decided_by, given_up=given_up, costs=costs)
+
+
+def _simulate(
+    ensemble: Ensemble,
+    config: Config,
+    vectors: Floats,
+    attack: Attack,
+    log: EvidenceLog | None = None,
+) -> tuple[Simulation, SimulatedRun, Costs | None]:
+    meter = CostMeter(config, ensemble.outputs.classes) if ensemble.costs else None
+    simulation = Simulation(
+        config, vectors, attack, SendingOrder(), log, is_plain=ensemble.simulate, meter=meter
+    )
+    run = simulation.run()
+    return simulation, run, meter.costs if meter else None
 
 
 def _run_inside(
@@ -122,10 +152,7 @@ def _run_inside(
     config = method.protocol.make_config(ensemble)
     scores, attack = conspiracy.against_inside(method, config)
     log = EvidenceLog()
-    simulation = Simulation(
-        config, scores.vectors, attack, SendingOrder(), log, is_plain=ensemble.simulate
-    )
-    simulation.run()
+    simulation, run, costs = _simulate(ensemble, config, scores.vectors, attack, log)
 
     def decide(node: int) -> Integers:
         positions, is_agreed = log.read_votes(honest.index(node), simulation.signed)
@@ -133,7 +160,8 @@ def _run_inside(
         votes[votes >= ensemble.outputs.classes] = ABSTAINS  # A liar can sign any number.
         return np.where(is_agreed, method.decide(ensemble, votes), UNDECIDED)
 
-    return _Decisions(_decide_at_each_node(method, decide, honest, have_same_input=log.is_common))
+    labels = _decide_at_each_node(method, decide, honest, have_same_input=log.is_common)
+    return _Decisions(labels, given_up=len(run.interventions), costs=costs)
 
 
 def _run_locally(
@@ -145,7 +173,10 @@ def _run_locally(
         return method.decide(ensemble, conspiracy.received(method, lies, node))
 
     labels = _decide_at_each_node(method, decide, honest, have_same_input=lies.shape[1] == 1)
-    return _Decisions(labels, has_large_lies=_are_large(lies))
+    outputs, costs = ensemble.outputs, None
+    if ensemble.costs:
+        costs = cost_of_broadcast(len(honest), outputs.nodes, outputs.samples, outputs.classes)
+    return _Decisions(labels, has_large_lies=_are_large(lies), costs=costs)
 
 
 def _decide_at_each_node(

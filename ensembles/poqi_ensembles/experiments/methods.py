@@ -36,12 +36,14 @@ class Ensemble:
         given_faults: the f that the user chose; None for the default.
         rounded_scores: the scores before they were rescaled; None if they were not.
         simulate: as in :class:`.Rules`, for each protocol.
+        costs: True if each run measures its costs; ``simulate`` must then be True too.
     """
 
     outputs: LabelledScores
     given_faults: int | None
     rounded_scores: Floats | None = None
     simulate: bool = False
+    costs: bool = False
 
     @property
     def faults(self) -> int:

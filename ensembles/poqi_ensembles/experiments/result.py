@@ -11,19 +11,24 @@ from poqi_common.core_edits import describe_edits
 from poqi_common.errors import install_hint
 from poqi_common.output import save_result
 from poqi_common.terminal import fitted
-from poqi_common.words import counted
+from poqi_common.words import counted, joined, percent
 from poqi_ensembles.agreement.export import TABLES, Results, format_of, serialized
 from poqi_ensembles.experiments.figure import FIGURES, NEEDS_MATPLOTLIB, draw, rendered
-from poqi_ensembles.experiments.rows import ExperimentRow, state_assumptions
+from poqi_ensembles.experiments.rows import ExperimentRow, has_costs, state_assumptions
 from poqi_ensembles.experiments.schedule import Runs
 from poqi_ensembles.experiments.table import as_html, as_latex, as_markdown, as_text
 from poqi_ensembles.reading.label_match import LabelMatch
+from poqi_runner.simulation.message_size import NUMBER, SCORE, SIGNATURE
 
 if TYPE_CHECKING:
     from matplotlib.figure import Figure
     from pandas import DataFrame
 
-_OPTIONAL_FIGURES = "certified", "difference", "p_value"
+_OPTIONAL_FIGURES = (
+    *("certified", "difference", "p_value", "no_label", "stuck"),
+    *("difference_low", "difference_high"),
+    *("messages", "messages_p99", "bytes", "bytes_p99", "delays", "delays_p99"),
+)
 
 _HOW_TO_INSTALL = {"pandas": install_hint("experiments"), "polars": "pip install polars"}
 
@@ -60,8 +65,9 @@ class Experiment:
 
         Its columns are ``method``, ``attack``, ``liars``, ``accuracy``, ``low``, ``high``,
         ``varies``, ``differ``, ``certified``, ``difference``, ``p_value``, ``seeds``,
-        ``faulty_nodes``, ``assumption`` and ``rules``.  ``docs/guide/experiments.md`` explains
-        them.
+        ``faulty_nodes``, ``assumption``, ``rules``, ``no_label``, ``stuck``, ``difference_low``
+        and ``difference_high``.  The costs ``messages``, ``bytes`` and ``delays``, each also with
+        ``_p99``, are empty without ``costs=True``.  ``docs/guide/experiments.md`` explains them.
 
         Args:
             package: ``pandas`` or ``polars``.
@@ -124,6 +130,7 @@ class Experiment:
             f"In % of {counted(self.samples, 'sample')}; {counted(len(self.nodes), 'model')}, with "
             f"thresholds for f={self.faults}. Liars: {'; '.join(choices) or 'none'}.",
             f"accuracy: the mean over the honest nodes. Its interval is {interval}.",
+            *self._explain_missing_labels(),
             "differ: samples on which honest nodes have different labels.",
             "certified: samples that stay right whatever these liars do; empty without a "
             "certificate.",
@@ -131,8 +138,16 @@ class Experiment:
         ]
         if any(row.p_value is not None for row in self.rows):
             notes.append(
-                f"p: exact paired test against {self.rows[0].title}, over the samples; not "
-                "corrected for the number of tests."
+                f"difference: the accuracy minus that of {self.rows[0].title}. Its interval "
+                "(Bonett and Price) and its exact test p are paired, over the samples, and not "
+                "corrected for the number of rows."
+            )
+        if has_costs(self.rows):
+            notes.append(
+                f"Costs: for one sample, with the 99th percentile p99. Only what honest nodes send "
+                f"counts, with {NUMBER} bytes for a number, {SCORE} for a score and {SIGNATURE} "
+                "for a signature. Delays last until all have decided, and leave out timeouts and "
+                "unfinished samples."
             )
         if self.label_match:
             notes.append(self.label_match.describe())
@@ -141,6 +156,15 @@ class Experiment:
         if self.edited_rules:
             notes.append(f"Note: {describe_edits(self.edited_rules)}.")
         return [*notes, *self.caveats]
+
+    def _explain_missing_labels(self) -> list[str]:
+        if not any(row.no_label for row in self.rows):
+            return []
+        note = "no label: samples without a label that all honest nodes have."
+        if stuck := dict.fromkeys(row.title for row in self.rows if row.stuck):
+            most = percent(max(row.stuck or 0.0 for row in self.rows), 2)
+            note += f" Nodes of {joined([*stuck])} get stuck, on up to {most} % of the samples."
+        return [note]
 
     def _columns(self) -> dict[str, list[object]]:
         return {name: [getattr(row, name) for row in self.rows] for name in ExperimentRow._fields}

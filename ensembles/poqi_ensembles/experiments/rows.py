@@ -1,9 +1,11 @@
-"""The rows of an experiment: accuracy with its interval, the certified bound, and a paired test."""
+"""The rows of an experiment: accuracy, the certified bound, a paired comparison, and costs."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import product
 from statistics import mean
 from typing import NamedTuple, TypeAlias
+
+import numpy as np
 
 from poqi_common.core_edits import EDITED, name_with_edits
 from poqi_common.words import joined
@@ -12,7 +14,9 @@ from poqi_ensembles.experiments.measurement import Measurement
 from poqi_ensembles.experiments.methods import AnyMethod, BaselineMethod, find_protocol
 from poqi_ensembles.experiments.schedule import Runs
 from poqi_ensembles.findings.premises import LIES_ARE_PROBABILITIES, ROUNDS_ARE_KEPT
+from poqi_runner.simulation.costs import sum_up
 from poqi_runner.voting.significance import (
+    interval_of_difference,
     interval_over_samples,
     interval_over_seeds,
     paired_test,
@@ -23,7 +27,9 @@ CertifiedShares: TypeAlias = Mapping[tuple[str, tuple[int, ...]], float]
 
 
 class ExperimentRow(NamedTuple):
-    """One method under one attack and choice of liars.  All figures are shares, from 0 to 1.
+    """One method under one attack and choice of liars.  Accuracies are shares, from 0 to 1.
+
+    The costs are those of one sample, and None unless they were asked for.
 
     Attributes:
         liars: the number of liars.
@@ -39,6 +45,17 @@ class ExperimentRow(NamedTuple):
         faulty_nodes: the names of the liars, with commas between them.
         assumption: what the method's certificate needs; empty if it needs nothing but these liars.
         rules: ``shipped`` or ``edited``: what the method's protocol runs; empty if it has none.
+        no_label: the samples without a common label: an honest node has none, or two differ.
+        stuck: the samples that the simulation gave up, because an honest node was stuck.
+        difference_low: the lower end of the paired 95 % interval of ``difference``.
+        difference_high: its upper end.
+        messages: the mean number of messages that honest nodes send.
+        messages_p99: its 99th percentile.
+        bytes: the mean size of all these messages.
+        bytes_p99: its 99th percentile.
+        delays: the mean number of message delays until the last honest node has decided, over the
+            samples that all finish; None if there is no such sample.
+        delays_p99: its 99th percentile.
     """
 
     method: str
@@ -56,6 +73,16 @@ class ExperimentRow(NamedTuple):
     faulty_nodes: str
     assumption: str = ""
     rules: str = ""
+    no_label: float | None = None
+    stuck: float | None = None
+    difference_low: float | None = None
+    difference_high: float | None = None
+    messages: float | None = None
+    messages_p99: int | None = None
+    bytes: float | None = None
+    bytes_p99: int | None = None
+    delays: float | None = None
+    delays_p99: int | None = None
 
     @property
     def title(self) -> str:
@@ -81,10 +108,7 @@ def rows_of(
         assumption = "" if bound is None else _assumption_of(method)
         if assumption == LIES_ARE_PROBABILITIES and any(run.has_large_lies for run in own):
             bound = None
-        difference = p_value = None
-        if method.title != first:
-            difference, p_value = _comparison(own, runs[first, attacker.title, liars])
-        yield ExperimentRow(
+        row = ExperimentRow(
             method=method.title,
             attack=attacker.title,
             liars=len(liars),
@@ -94,12 +118,17 @@ def rows_of(
             varies=varies,
             differ=mean(run.differ for run in own),
             certified=bound,
-            difference=difference,
-            p_value=p_value,
+            difference=None,
+            p_value=None,
             seeds=len(own),
             faulty_nodes=", ".join(one_line(names[node]) for node in liars),
             assumption=assumption,
+            no_label=mean(run.no_label or 0.0 for run in own),
+            stuck=mean(run.stuck or 0.0 for run in own),
         )
+        if method.title != first:
+            row = _with_comparison(row, own, runs[first, attacker.title, liars])
+        yield _with_costs(row, own)
 
 
 def _assumption_of(method: AnyMethod) -> str:
@@ -107,6 +136,11 @@ def _assumption_of(method: AnyMethod) -> str:
         return LIES_ARE_PROBABILITIES
     protocol = find_protocol(method)
     return ROUNDS_ARE_KEPT if protocol and protocol.readings.agree_on == "broadcast" else ""
+
+
+def has_costs(rows: Sequence[ExperimentRow]) -> bool:
+    """Return whether the experiment has measured its costs."""
+    return any(row.messages is not None for row in rows)
 
 
 def state_assumptions(rows: Sequence[ExperimentRow]) -> list[str]:
@@ -118,8 +152,31 @@ def state_assumptions(rows: Sequence[ExperimentRow]) -> list[str]:
     return [f"{joined([*own])}: certified only if {what}." for what, own in titles.items()]
 
 
-def _comparison(own: Sequence[Measurement], first: Sequence[Measurement]) -> tuple[float, float]:
-    """Return the difference in accuracy, and its p-value."""
-    difference = mean(run.accuracy for run in own) - mean(run.accuracy for run in first)
+def _with_comparison(
+    row: ExperimentRow, own: Sequence[Measurement], first: Sequence[Measurement]
+) -> ExperimentRow:
     # All nodes and seeds see the same sample, so only the samples are independent.
-    return difference, paired_test(sum(run.right for run in own), sum(run.right for run in first))
+    ours, theirs = (np.asarray(sum(run.right for run in runs)) for runs in (own, first))
+    low, high = interval_of_difference((ours - theirs) / (len(own) * len(own[0].by_node)))
+    return row._replace(
+        difference=row.accuracy - mean(run.accuracy for run in first),
+        difference_low=low,
+        difference_high=high,
+        p_value=paired_test(ours, theirs),
+    )
+
+
+def _with_costs(row: ExperimentRow, own: Sequence[Measurement]) -> ExperimentRow:
+    """Add the costs, over the samples of all seeds."""
+    costs = [run.costs for run in own if run.costs]
+    messages, messages_p99 = sum_up(one.messages for one in costs)
+    size, size_p99 = sum_up(one.bytes for one in costs)
+    delays, delays_p99 = sum_up(one.delays for one in costs)
+    return row._replace(
+        messages=messages,
+        messages_p99=messages_p99,
+        bytes=size,
+        bytes_p99=size_p99,
+        delays=delays,
+        delays_p99=delays_p99,
+    )

@@ -21,6 +21,7 @@ from poqi_ensembles.experiments.lying import RunSetting
 from poqi_ensembles.experiments.measurement import Measurement
 from poqi_ensembles.experiments.methods import AnyMethod, Ensemble, UsersMethod
 from poqi_runner.errors import DataError, writing
+from poqi_runner.simulation.costs import Costs
 
 _FORMAT = 1
 
@@ -57,7 +58,9 @@ class RunStore:
         self._is_optional = is_optional
         outputs = ensemble.outputs
         table = outputs.vectors.shape, outputs.are_votes, outputs.is_crowd
-        settings = core, _SOURCE, np.__version__, ensemble.given_faults, ensemble.simulate, table
+        # The bytes count the classes for which the vectors have no entry too.
+        options = ensemble.given_faults, ensemble.simulate, ensemble.costs and outputs.classes
+        settings = core, _SOURCE, np.__version__, options, table
         digest = sha256(repr(settings).encode())
         for array in (*outputs.vectors, outputs.votes, outputs.truth):
             digest.update(np.ascontiguousarray(array).data)
@@ -70,6 +73,8 @@ class RunStore:
         try:
             fields = json.loads(self._path(method, setting).read_bytes())
             right = np.frombuffer(zlib.decompress(base64.b64decode(fields["right"])), "<i8")
+            if fields["costs"] is not None:
+                fields["costs"] = Costs(*([*map(tuple, one)] for one in fields["costs"]))
             return Measurement(right, *(fields[name] for name in Measurement._fields[1:]))
         except (OSError, ValueError, TypeError, KeyError, zlib.error):
             return None

@@ -1,12 +1,13 @@
 """The rows of an experiment as a table for the terminal, Markdown, LaTeX or a notebook.
 
 A terminal and a page have a fixed width.  There the attack and the liars' names are no columns, but
-a heading over their rows.
+a heading over their rows, and each block of :mod:`.columns` is a table of its own.
 """
 
 import html
 import re
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from itertools import groupby
 from textwrap import wrap
 
@@ -14,11 +15,15 @@ from tabulate import tabulate
 
 from poqi_common.file_kinds import MARK
 from poqi_common.terminal import columns, fits_screen, fitted
-from poqi_common.words import counted, listed, percent, percent_at_least
+from poqi_common.words import counted, listed
+from poqi_ensembles.experiments.columns import (
+    Block,
+    format_accuracies,
+    format_costs,
+    format_differences,
+)
 from poqi_ensembles.experiments.latex import escape_latex
 from poqi_ensembles.experiments.rows import ExperimentRow, state_assumptions
-
-_FIGURES = "accuracy", "95 % interval", "differ", "certified", "p"
 
 _PAGE = 64
 _TITLE_ON_PAGE = 20
@@ -34,10 +39,20 @@ _SETTINGS = r"""\providecommand{\toprule}{\hline}%
 """
 """LaTeX with which the table fits the width of an article, and compiles without booktabs too."""
 
+_BETWEEN = " \\\\\n\\noalign{\\medskip}\n"
+"""What separates two blocks.  They are rows of one ``tabular``, so that a box can hold them."""
+
 
 def as_text(rows: Sequence[ExperimentRow]) -> str:
-    """Return the table for a terminal; one that is longer than a screen ends with its head too."""
-    head, *figures = _format_figures(rows)
+    """Return the tables for a terminal; one that is longer than a screen ends with its head too."""
+    # What comes last stays on the screen.
+    blocks = filter(None, [format_differences(rows), format_accuracies(rows), format_costs(rows)])
+    return "\n\n".join(_format_block(*block.without_empty_rows()) for block in blocks)
+
+
+def _format_block(
+    rows: Sequence[ExperimentRow], head: Sequence[str], figures: Sequence[Sequence[str]]
+) -> str:
     widths = [max(map(len, column)) + 2 for column in zip(head, *figures, strict=True)]
     room = columns() - sum(widths)
     titles = [f"  {row.title}" for row in rows]
@@ -83,7 +98,14 @@ def as_latex(rows: Sequence[ExperimentRow], notes: Sequence[str], warnings: list
     What pdflatex cannot print is added to ``warnings``.
     """
     unknown: set[str] = set()
-    table = "\n".join(_list_latex_lines(rows, lambda text: escape_latex(text, unknown)))
+    escaped = partial(escape_latex, unknown=unknown)
+    first, *others = _list_blocks(rows)
+    # The comments with the notes are not printed, so the assumptions stand below the bounds.
+    parts = ["\n".join(_list_latex_lines(first, state_assumptions(rows), escaped))]
+    parts += ("\n".join(_list_latex_lines(block, [], escaped)) for block in others)
+    table = _BETWEEN.join(parts)
+    if others:
+        table = f"\\begin{{tabular}}{{@{{}}l@{{}}}}\n{table}\n\\end{{tabular}}"
     if unknown:
         warnings.append(
             f"pdflatex cannot print {listed(sorted(unknown))}, and will print code points; "
@@ -97,9 +119,9 @@ def as_latex(rows: Sequence[ExperimentRow], notes: Sequence[str], warnings: list
 
 
 def _list_latex_lines(
-    rows: Sequence[ExperimentRow], escaped: Callable[[str], str]
+    block: Block, footnotes: Sequence[str], escaped: Callable[[str], str]
 ) -> Iterator[str]:
-    head, *figures = _format_figures(rows)
+    rows, head, figures = block.without_empty_rows()
 
     def format_line(*cells: str) -> str:
         return " & ".join(map(escaped, cells)) + r" \\"
@@ -121,7 +143,7 @@ def _list_latex_lines(
                 title = ""
             yield format_line(title, *figures[place])
     yield r"\bottomrule"
-    for sentence in state_assumptions(rows):  # The comments with the notes are not printed.
+    for sentence in footnotes:
         yield from span(sentence, r"\footnotesize ")
     yield r"\end{tabular}"
 
@@ -136,14 +158,20 @@ def as_html(rows: Sequence[ExperimentRow], notes: Sequence[str]) -> str:
 
 def _table(rows: Sequence[ExperimentRow], form: str, escaped: Callable[[str], str] = str) -> str:
     """Return the table with a column for the attack, and one for the liars."""
-    head, *figures = _format_figures(rows)
+    blocks = _list_blocks(rows)
+    head = [title for block in blocks for title in block.head]
     lines = [["attack", "liars", "method", *head]]
-    for row, cells in zip(rows, figures, strict=True):
+    for place, row in enumerate(rows):
+        cells = [cell for block in blocks for cell in block.figures[place]]
         liars = f"{row.liars}: {row.faulty_nodes}" if row.liars else "0"
         lines.append([row.attack, liars, row.title, *cells])
     alignment = ["left"] * 3 + ["right"] * len(head)
     head, *lines = [list(map(escaped, line)) for line in lines]
     return str(tabulate(lines, head, form, disable_numparse=True, colalign=alignment))
+
+
+def _list_blocks(rows: Sequence[ExperimentRow]) -> list[Block]:
+    return [*filter(None, [format_accuracies(rows), format_differences(rows), format_costs(rows)])]
 
 
 def _group(rows: Sequence[ExperimentRow]) -> Iterator[tuple[str, Iterator[int]]]:
@@ -155,26 +183,3 @@ def _group(rows: Sequence[ExperimentRow]) -> Iterator[tuple[str, Iterator[int]]]
         return f"{row.attack}, {liars}"
 
     return groupby(range(len(rows)), name)
-
-
-def _format_figures(rows: Sequence[ExperimentRow]) -> list[list[str]]:
-    """Return the heads of the columns with figures, and then the cells of each row."""
-    has_seeds = any(row.varies == "seeds" for row in rows)
-    cells = (
-        [
-            percent(row.accuracy, 2),
-            f"{100 * row.low:.2f}–{100 * row.high:.2f}",
-            percent(row.differ, 2),
-            "" if row.certified is None else percent_at_least(row.certified, 2),
-            _p_value(row.p_value),
-            *[row.varies] * has_seeds,
-        ]
-        for row in rows
-    )
-    return [[*_FIGURES, *["varies"] * has_seeds], *cells]
-
-
-def _p_value(p_value: float | None) -> str:
-    if p_value is None:
-        return ""
-    return "<0.001" if p_value < 0.001 else f"{p_value:.3f}"

@@ -50,7 +50,7 @@ def test_names_stay_text_in_every_table(found: poqi.Experiment, tmp_path: Path) 
     assert r"\textbar{}-{}-" in latex
     assert re.search(r"\{\*\} x, 1 liar: .*\n\\_majority & ", latex)
     assert latex.isascii()
-    assert re.findall(r"^\\(\w+)rule$", latex, re.M) == ["top", *["mid"] * 4, "bottom"]
+    assert re.findall(r"^\\(\w+)rule$", latex, re.M) == ["top", *["mid"] * 4, "bottom"] * 2
     rows = [*csv.DictReader((tmp_path / "table.csv").read_text().splitlines())]
     assert [float(row["accuracy"]) for row in rows] == [row.accuracy for row in found.rows]
     assert (rows[1]["method"], rows[1]["certified"]) == (f"'{ODD}", "")
@@ -61,8 +61,9 @@ def test_the_printed_table_is_in_per_cent_and_rounds_a_bound_down(found: poqi.Ex
         accuracy=2 / 3, low=0.5, high=0.75, differ=0.1, certified=2 / 3, p_value=0.0009
     )
     other = row._replace(faulty_nodes="eve", p_value=0.001)
-    lines = repr(poqi.Experiment((row, other), found.nodes, 30, 1, {})).splitlines()[-7:]
-    assert lines[3].split()[-5:] == ["66.67", "50.00–75.00", "10.00", "66.66", "<0.001"]
+    lines = repr(poqi.Experiment((row, other), found.nodes, 30, 1, {})).splitlines()[-15:]
+    assert lines[11].split()[-4:] == ["66.67", "50.00–75.00", "10.00", "66.66"]
+    assert lines[3].split()[-1] == "<0.001"
     assert (lines[5], lines[6].split()[-1]) == ("* x, 1 liar: eve", "0.001")
     assert repr(pickle.loads(pickle.dumps(found))) == repr(found)
 

@@ -27,7 +27,7 @@ def test_the_notes_name_liars_seeds_and_a_test_only_if_a_row_has_them():
     assert plain[1].endswith("is over the samples (Wilson).")
     assert full[0].endswith("Liars: d.")
     assert full[1].endswith("the samples (Wilson), or 5 seeds (Student).")
-    assert full[-1].startswith("p: exact paired test against mean,")
+    assert full[-1].startswith("difference: the accuracy minus that of mean.")
     assert plain[2:] == full[2:-1]
 
 

@@ -69,6 +69,9 @@ def test_a_table_fits_the_width_of_an_article(tmp_path):
     liars = ", ".join(["google/vit-base-patch16-224"] * 5)
     figures = 1.0, 0.99, 1.0, "samples", 1.0, 1.0, 0.0, 0.0001, 2, liars
     row = ExperimentRow("synchronous+weighted", "adaptive", 5, *figures)
+    costs = {"messages": 27_900.0, "bytes": 99e6, "bytes_p99": 99_000_000, "delays": 100.0}
+    row = row._replace(no_label=1.0, difference_low=-1.0, difference_high=-1.0, **costs)
+    row = row._replace(messages_p99=27_900, delays_p99=100)
     long = row._replace(method="the geometric median of calibrated scores " * 3, varies="seeds")
     table = as_latex([row, long], ["Run:\n  poqi certify -f 5 --verbose"], [])
     assert "\n%   poqi certify -f 5 --verbose\n" in table
@@ -85,7 +88,7 @@ def test_a_table_has_a_head_and_a_short_title_beside_its_figures(length, is_besi
     title = "m" * length
     row = ExperimentRow(title, "flip", 0, 0.5, 0.4, 0.6, "samples", 0, None, None, None, 1, "")
     lines = as_latex([row], [], []).splitlines()
-    start = lines.index(r"\begin{tabular}{@{}lrrrrr@{}}")
-    assert lines[start + 2] == r"method & accuracy & 95 \% interval & differ & certified & p \\"
+    start = lines.index(r"\begin{tabular}{@{}lrrrr@{}}")
+    assert lines[start + 2] == r"method & accuracy & 95 \% interval & differ & certified \\"
     (figures,) = [line for line in lines if "50.00" in line]
     assert figures.startswith(title) == is_beside
