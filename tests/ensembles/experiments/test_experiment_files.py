@@ -60,9 +60,10 @@ def test_the_printed_table_is_in_per_cent_and_rounds_a_bound_down(found: poqi.Ex
     row = found.rows[0]._replace(
         accuracy=2 / 3, low=0.5, high=0.75, differ=0.1, certified=2 / 3, p_value=0.0009
     )
+    row = row._replace(no_label=0.2)
     other = row._replace(faulty_nodes="eve", p_value=0.001)
     lines = repr(poqi.Experiment((row, other), found.nodes, 30, 1, {})).splitlines()[-15:]
-    assert lines[11].split()[-4:] == ["66.67", "50.00–75.00", "10.00", "66.66"]
+    assert lines[11].split()[-5:] == ["66.67", "50.00–75.00", "20.00", "10.00", "66.66"]
     assert lines[3].split()[-1] == "<0.001"
     assert (lines[5], lines[6].split()[-1]) == ("* x, 1 liar: eve", "0.001")
     assert repr(pickle.loads(pickle.dumps(found))) == repr(found)
