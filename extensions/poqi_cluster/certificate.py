@@ -74,7 +74,7 @@ class Certificate:
         format: the format number of this document (:data:`.FORMAT`).
         epoch: the number of membership changes before the decision.
         ties: for each input, whether the vote was tied.  After a tie, the same models could give
-            another label next time.  ``ties`` is None if the nodes' release does not report ties.
+            another label next time.  ``ties`` is None if the certificate does not list them.
         ties_in_batch: the signed list of all ties in the batch.  Each tie adds two numbers: the
             position of the request in the batch, and the position of the input in that request.
     """

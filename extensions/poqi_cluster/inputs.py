@@ -31,9 +31,8 @@ _JSON = "=u1"
 """Pseudo dtype that marks the data of an :class:`.InputsFrame` as JSON texts, one per line.  NumPy
 never writes a dtype this way, so it cannot clash with real arrays."""
 
-# PoQI 0.1 nodes mistake JSON texts for a numeric array.  These dummy axes make their models fail,
-# so they abstain instead of giving a wrong label.
 _AXES = (1, 1, 1, 1, 1)
+"""Dummy axes of JSON texts.  The hashes in stored certificates and histories cover them."""
 
 _LEAST_ROUNDED = 1 << 53
 """Magnitude from which a float can no longer represent every integer exactly."""

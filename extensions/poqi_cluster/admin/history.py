@@ -10,7 +10,6 @@ from poqi_cluster.config import HistoryLimits, limits_in_words
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.membership.changes import cannot_keep_history
 from poqi_cluster.membership.epochs import with_known_history
-from poqi_traces.text.words import node_names
 
 
 def start_history(folder: Path) -> str:
@@ -18,11 +17,11 @@ def start_history(folder: Path) -> str:
 
     Raises:
         CommandError: the folder is not that of a cluster.
-        ClusterError: a node is down or runs an earlier release, or the nodes refuse the change.
+        ClusterError: a node is down, or the nodes refuse the change.
     """
     operator = Operator(folder)
     before, running = operator.cluster, operator.answering
-    able = {number: one.history for number, one in running.items() if one.history is not None}
+    able = {number: one.history for number, one in running.items()}
     is_lost = len(able) == len(before.members) and all(one.has_gap for one in able.values())
     if with_known_history(folder, before).history and not is_lost:
         return f"{before.name} keeps a history already"
@@ -37,15 +36,12 @@ def set_limits(folder: Path, limits: HistoryLimits) -> str:
 
     Raises:
         CommandError: the folder is not that of a cluster.
-        ClusterError: a node runs an earlier release, or the nodes refuse the change.
+        ClusterError: the cluster keeps no history, or the nodes refuse the change.
     """
     operator = Operator(folder)
     before = operator.cluster
     if not with_known_history(folder, before).history:
         raise ClusterError(f"{before.name} keeps no history; --start begins one")
-    statuses = operator.answering.items()
-    if old := [number for number, said in statuses if not (said.history and said.history.days)]:
-        raise ClusterError(f"upgrade {node_names(old)} first, which would ignore the limits")
     todo = operator.change(before.members, before.faults, limits=limits)
     agreed = limits_in_words(operator.cluster.history_limits)
     return todo or f"{before.name} prunes at {agreed} from now on"

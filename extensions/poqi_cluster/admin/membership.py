@@ -27,7 +27,7 @@ from poqi_cluster.admin.folders import (
 )
 from poqi_cluster.auth import read_token
 from poqi_cluster.client.cluster import Cluster
-from poqi_cluster.client.readiness import able_to_decide, answering
+from poqi_cluster.client.readiness import answering, running_nodes
 from poqi_cluster.config import (
     NODE_FILE,
     ClusterDescription,
@@ -283,7 +283,7 @@ class Operator:
         change = change.with_approvals_of(_proposed_before(file))
         quorum = self.cluster.config.quorum
         if len(change.approvals) < quorum:
-            able = able_to_decide(self._client.status(), self.cluster.faults)
+            able = running_nodes(self._client.status(), self.cluster.faults)
             if problem := too_few_to_decide(able, self.cluster):
                 raise problem
             write_change(file, change)

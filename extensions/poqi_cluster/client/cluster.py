@@ -49,8 +49,7 @@ class Answer:
         certificate: the proof.  Anybody can check it later without asking the cluster.
         document: the JSON object that the node sent, with all its fields.
         ties: for each input whether another label had as many votes, so that the cluster could
-            answer differently next time.  None if the nodes run a release that does not report
-            ties.
+            answer differently next time.  None if the certificate does not list them.
         numbers: the agreed numbers, if the models of the cluster answer with numbers; otherwise
             None.
     """

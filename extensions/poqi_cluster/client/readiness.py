@@ -85,16 +85,6 @@ def answering(statuses: Sequence[NodeStatus | str]) -> dict[int, NodeStatus]:
     return {number: status for number, status in enumerate(statuses) if not isinstance(status, str)}
 
 
-def able_to_decide(statuses: Sequence[NodeStatus | str], faults: int) -> set[int]:
-    """Return the running nodes that can vote on a membership change (PoQI 0.1 nodes cannot).
-
-    ``statuses`` has the status of each node, or the reason why it did not answer.  ``faults`` is
-    the number of nodes whose status may be a lie.
-    """
-    too_old = {status.node for status in answering(statuses).values() if status.epoch is None}
-    return _running(statuses, faults) - too_old
-
-
 def _problem(
     statuses: Sequence[NodeStatus | str],
     before: ClusterDescription,
@@ -102,7 +92,7 @@ def _problem(
     token: str,
 ) -> ClusterError | None:
     """Return an error if too few nodes are running for a membership change, else None."""
-    if problem := too_few_to_decide(able_to_decide(statuses, before.faults), before):
+    if problem := too_few_to_decide(running_nodes(statuses, before.faults), before):
         return problem
     waiting = {status.next_key for status in answering(statuses).values()}
     ready = [
@@ -110,7 +100,7 @@ def _problem(
         for member in new_members(before, after)
         if member.key.hex() in waiting or _can_be_reached(before, member, token)
     ]
-    problem = too_few_afterwards(_running(statuses, before.faults), ready, before, after)
+    problem = too_few_afterwards(running_nodes(statuses, before.faults), ready, before, after)
     return problem or _history_at_risk(statuses, before, after)
 
 
@@ -121,7 +111,6 @@ def _history_at_risk(
     gaps = {
         number: status.history.has_gap
         for number, status in answering(statuses[: len(before.members)]).items()
-        if status.history
     }
     staying = {number for number in gaps if after.number_of(before.members[number].key) is not None}
     fetching = sorted(number for number in staying if gaps[number])
@@ -134,7 +123,7 @@ def _history_at_risk(
     return None
 
 
-def _running(statuses: Sequence[NodeStatus | str], faults: int) -> set[int]:
+def running_nodes(statuses: Sequence[NodeStatus | str], faults: int) -> set[int]:
     """Return the nodes that are running and connected, judging by their ``statuses``.
 
     A node counts if it reports a connected peer, or if more than ``faults`` nodes report a

@@ -77,8 +77,7 @@ def claims_about(reader: HistoryReader) -> Claims:
         )
     statuses = _statuses(reader)
     running = {
-        f"node {number}": Place(status.epoch or 0, status.sample)
-        for number, status in statuses.items()
+        f"node {number}": Place(status.epoch, status.sample) for number, status in statuses.items()
     }
     used = {number: node for number, node in reader.folders.items() if has_run(node.path)}
     decided = running | {
@@ -96,7 +95,7 @@ def claims_about(reader: HistoryReader) -> Claims:
         is_current=len(running) >= cluster.config.nodes_needed,
         is_enough=len(witnesses) >= cluster.config.nodes_needed,
         settings=_settings(reader, statuses),
-        file_bytes={f"node {n}": one.history.bytes for n, one in statuses.items() if one.history},
+        file_bytes={f"node {n}": one.history.bytes for n, one in statuses.items()},
     )
 
 
@@ -104,7 +103,7 @@ def has_stopped(reader: HistoryReader) -> bool:
     """Return whether all nodes that answer say that their history lacks their latest decisions."""
     is_live = any(replica.file is None for replica in reader.readable())
     statuses = _statuses(reader).values() if is_live else ()
-    return {bool(status.history and status.history.has_gap) for status in statuses} == {True}
+    return {status.history.has_gap for status in statuses} == {True}
 
 
 def slow_nodes(reader: HistoryReader) -> list[Replica]:
@@ -160,7 +159,7 @@ def _settings(reader: HistoryReader, statuses: Mapping[int, NodeStatus]) -> list
         for number, node in reader.folders.items()
     }
     for number, status in statuses.items():
-        if status.history and status.history.days > 0:
+        if status.history.days > 0:
             # A status has the node's own limit only while the cluster has agreed on none.
             days, gigabytes = settings.get(number, Retention())
             settings[number] = Retention(

@@ -9,7 +9,7 @@ import time
 from poqi_cluster.config import ClusterDescription
 from poqi_cluster.history.entry import signed_time, with_time
 from poqi_cluster.network.transport import Connections
-from poqi_cluster.network.wire import FIFTH_FORMAT, BatchPart, ClockFrame, packed
+from poqi_cluster.network.wire import BatchPart, ClockFrame, packed
 
 TOLERANCE = 5.0
 """Seconds by which the time of a batch may be before or after all honest clocks."""
@@ -28,8 +28,7 @@ class ClusterClock:
         """Send this node's clock to ``peers``; by default to all."""
         frame = packed(ClockFrame(max(0, int(1000 * time.time()))))
         for peer in peers or tuple(self._connections.connected):
-            if self._connections.understands(peer, FIFTH_FORMAT):
-                self._connections.send(peer, frame)
+            self._connections.send(peer, frame)
 
     def receive(self, peer: int, frame: ClockFrame) -> None:
         """Note the clock of a peer."""
@@ -60,12 +59,6 @@ class ClusterClock:
         """Whether enough clocks are known to outvote f wrong ones."""
         return bool(self._trusted())
 
-    @property
-    def has_old_peers(self) -> bool:
-        """Whether more than f peers run PoQI 0.4, which signs no times.  Liars can pose as that."""
-        peers, understands = self._connections.connected, self._connections.understands
-        return sum(not understands(peer, FIFTH_FORMAT) for peer in peers) > self._faults
-
     def now(self) -> float:
         """Return the time by this node's clock, unless the other clocks outvote it."""
         own = time.time()
@@ -82,7 +75,7 @@ class ClusterClock:
     def accepts(self, parts: tuple[BatchPart, ...]) -> bool:
         """Return whether this node may vote on a batch with the time that its leader gave it."""
         proposed = signed_time(parts)
-        if self.has_old_peers or proposed is None:
-            return self.has_old_peers
+        if proposed is None:
+            return False
         clocks = [time.time(), *self._trusted()]
         return min(clocks) - TOLERANCE <= proposed <= max(clocks) + TOLERANCE

@@ -42,12 +42,11 @@ _LATEST = 1 << 35
 """Seconds since 1970 beyond which a time cannot be right."""
 
 INDEX_SLACK = 60.0
-"""Seconds by which an entry may be searched under another time than the signed one, as a node of
-PoQI 0.4 indexes it by its own clock."""
+"""Seconds by which an entry may be searched under another time than the signed one, as the files of
+PoQI 0.4 have it under their node's own clock."""
 
 _CLOCK = -1
-"""Node of the declaration that has the time of a batch.  PoQI 0.4 signs and stores such a
-declaration like any other, and ignores it, so both releases get the same history."""
+"""Node of the declaration that has the time of a batch."""
 
 
 def signed_time(parts: Sequence[BatchPart]) -> float | None:

@@ -20,7 +20,6 @@ from poqi_cluster.history.tree import SHA256
 from poqi_cluster.network.signatures import has_signed
 from poqi_cluster.network.transport import Connections
 from poqi_cluster.network.wire import (
-    FOURTH_FORMAT,
     HeadFrame,
     HeadSignatureFrame,
     WireError,
@@ -87,8 +86,7 @@ class HeadSigning:
         if not peers and (frame != self._latest or self.signed < head.size or is_due):
             self._latest, peers = frame, tuple(self._connections.connected)
         for peer in peers:
-            if self._connections.understands(peer, FOURTH_FORMAT):
-                self._connections.send(peer, packed(frame))
+            self._connections.send(peer, packed(frame))
 
     def receive_head(self, peer: int, frame: HeadFrame) -> None:
         """Sign the head of a peer, now or when this node's history has reached it."""
@@ -137,8 +135,7 @@ class HeadSigning:
         frames[node], self._signed_at[node] = frame, time.monotonic()
         # A liar that left out its cosignature could make checkpoints that other tools refuse.
         cosigners = [number for number, signed in frames.items() if signed.cosignature]
-        signers = frames if self._clock.has_old_peers else cosigners
-        if head.size >= self.signed and ledger.is_vouched(cluster.faults, signers):
+        if head.size >= self.signed and ledger.is_vouched(cluster.faults, cosigners):
             by_key = {cluster.members[number].key: frames[number] for number in sorted(frames)}
             checkpoint = SignedHead.by(
                 head,

@@ -56,7 +56,7 @@ def limits_of_nodes(
     """Return the limits of each node that reports them in its status, or else has a folder."""
     limits = {number: Retention.of(folder) for number, folder in folders.items()}
     for number, status in statuses.items():
-        if status.history and status.history.days > 0 and status.history.gigabytes > 0:
+        if status.history.days > 0 and status.history.gigabytes > 0:
             limits[number] = Retention(status.history.days, status.history.gigabytes)
     return list(limits.values())
 

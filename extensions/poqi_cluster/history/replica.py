@@ -146,13 +146,13 @@ class Replica:
 
     def damage(self) -> str:
         """Return what is wrong with the structure of the file; "" if nothing, or if unknown."""
-        with suppress(ClusterError):  # PoQI 0.4 does not know the question.
+        with suppress(ClusterError):
             return self._ask(DamageQuery(), FileDamage).damage
         return ""
 
     def limits(self) -> tuple[LimitsPeriod, ...]:
         """Return the limits that the node says it has had; none if they are not known."""
-        with suppress(ClusterError):  # PoQI 0.5 does not know the question.
+        with suppress(ClusterError):
             return self._ask(LimitsQuery(), NotedLimits).limits
         return ()
 

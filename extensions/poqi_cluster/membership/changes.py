@@ -39,9 +39,7 @@ _KIND, _AXES = "<u1", (1, 1, 1, 1, 1)
 """Dtype and dummy axes that mark an :class:`.InputsFrame` as a membership change.
 
 Real inputs never have the dtype ``<u1``, because NumPy spells that type ``|u1``.
-
-The dummy axes are for nodes that run PoQI 0.1.  Such a node mistakes the change for inputs, and
-passes it to its model.  The extra axes make the model fail, so the node abstains.
+The hashes in stored proofs of changes cover the axes.
 """
 
 
@@ -162,7 +160,7 @@ def next_cluster(before: ClusterDescription, change: MemberChange) -> ClusterDes
         raise ClusterError("the change was not made for this cluster")
     if cluster.history not in ("", before.history) and not cluster.begins_history:
         raise ClusterError("the change names another history than the cluster has")
-    # PoQI 0.3 leaves the history out of the changes that it proposes.
+    # The stored changes that PoQI 0.3 has proposed leave the history out.
     return cluster.with_history_of(before)
 
 
@@ -252,11 +250,8 @@ def too_few_to_decide(running: Collection[int], cluster: ClusterDescription) -> 
 
 
 def cannot_keep_history(nodes: Collection[int]) -> str:
-    """Explain that a history cannot begin, as these ``nodes`` are down or run an old release."""
-    return (
-        "a history can begin only while all nodes run a release that keeps one; start or upgrade "
-        f"{node_names(sorted(nodes))}"
-    )
+    """Explain that a history cannot begin, as these ``nodes`` are down."""
+    return f"a history can begin only while all nodes run; start {node_names(sorted(nodes))}"
 
 
 def new_members(before: ClusterDescription, after: ClusterDescription) -> list[Member]:

@@ -191,8 +191,8 @@ def cluster_of(path: Path, epoch: int) -> ClusterDescription:
 def with_known_history(folder: Path, cluster: ClusterDescription) -> ClusterDescription:
     """Return ``cluster`` with the history that the proofs in ``folder`` show it to have.
 
-    A client of an earlier release leaves the history or its limits out when it writes a new epoch
-    to ``cluster.toml``.
+    A ``cluster.toml`` to which a client of an earlier release wrote a new epoch lacks the history
+    or its limits.
 
     Raises:
         ClusterError: a file in the folder is missing or invalid.

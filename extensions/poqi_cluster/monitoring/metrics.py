@@ -6,7 +6,7 @@ counter, which would break the queries of released dashboards.
 
 from bisect import bisect_left
 from collections.abc import Iterable, Iterator, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from itertools import accumulate
 
 
@@ -51,8 +51,8 @@ class HistoryStatus:
         has_gap: True while the node lacks entries before its latest decision.
         bytes: the size of the history in the node's file.
         head_age_seconds: the time since f+1 nodes last signed its head, or since its start.
-        days: the age at which it prunes; 0 if its release does not report it.
-        gigabytes: the size at which it prunes; 0 if its release does not report it.
+        days: the age at which it prunes; 0 without a history.
+        gigabytes: the size at which it prunes; 0 without a history.
     """
 
     origin: str = ""
@@ -79,7 +79,7 @@ class NodeStatus:
             the node of its client, until enough nodes have received it.
         connected: the numbers of the other nodes to which the node is connected in both directions.
         counts: the counters of the node since its start.
-        epoch: the node's epoch; None if its release does not support membership changes.
+        epoch: the node's epoch.
         problems: descriptions of the node's current problems (:mod:`.health`).
         release: the release of PoQI that the node runs.
         seconds_since_decision: the time since the last decision, or since the start of the node.
@@ -87,13 +87,13 @@ class NodeStatus:
         needed: how many nodes are needed to decide anything.
         next_key: the node's pending public key in hex; "" if no key rotation is pending.
         lag: the number of samples by which the node is behind f+1 other nodes.
-        model: the model that the node runs; "" if its release does not report it.
+        model: the model that the node runs.
         model_digest: the SHA-256 of the model's files in hex; "" if it is not known.
         models: the model that each member has declared last, by node number; "" if none is known.
         listen: the node's setting ``listen`` (:class:`.NodeFile`).
         listen_http: the node's setting ``listen_http``.
         named_clients: how many clients its ``clients.toml`` has.
-        history: its history; None if its release keeps none.
+        history: its history.
     """
 
     node: int
@@ -102,7 +102,7 @@ class NodeStatus:
     waiting: int
     connected: tuple[int, ...]
     counts: Counts
-    epoch: int | None = None
+    epoch: int = 0
     problems: tuple[str, ...] = ()
     release: str = ""
     seconds_since_decision: float = 0.0
@@ -116,7 +116,7 @@ class NodeStatus:
     listen: str = ""
     listen_http: str = ""
     named_clients: int = 0
-    history: HistoryStatus | None = None
+    history: HistoryStatus = field(default_factory=HistoryStatus)
 
 
 class Latency:
@@ -201,7 +201,7 @@ def metrics(
     for kind, known in ("gauge", _GAUGES), ("counter", _COUNTERS):
         for name, meaning in known.items():
             add(name, kind, meaning, [f"poqi_{name} {values[name]}"])
-    if status.history and status.history.origin:
+    if status.history.origin:
         for name, meaning in _OF_HISTORY.items():
             value = getattr(status.history, name)
             add(f"history_{name}", "gauge", meaning, [f"poqi_history_{name} {value}"])

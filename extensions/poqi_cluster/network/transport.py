@@ -7,7 +7,7 @@ connection breaks, messages can be lost, and the node reconnects.
 Both ends begin with a :class:`.Greeting`, which names their release.  Then the node that opened the
 connection sends frames, each prefixed with its length, and the peer replies with single-byte
 heartbeats.  Long frames are split into pieces, so that short frames can be interleaved.  A silent
-or slow peer is disconnected.  PoQI 0.1 nodes send no greetings, pieces or heartbeats.
+or slow peer is disconnected.
 """
 
 import asyncio
@@ -32,7 +32,6 @@ from poqi_cluster.network.wire import (
     ALPN_NAME,
     LARGEST_FRAME,
     MALFORMED,
-    THIRD_FORMAT,
     Greeting,
     WireError,
 )
@@ -86,14 +85,12 @@ class _PeerConnection(asyncio.Protocol):
     _transport: asyncio.Transport
     epoch = 0
     """Epoch of this node: the number of membership changes that it knows of."""
-    greets = False
-    """True if the other node begins with a :class:`.Greeting`; False for PoQI 0.1 nodes."""
     idle = 0
     """Time since the other node last sent data, in calls of ``check_alive`` (one per second)."""
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast("asyncio.Transport", transport)
-        self.greets = transport.get_extra_info("ssl_object").selected_alpn_protocol() == ALPN_NAME
+        self._transport.write(_framed(msgpack.encode(Greeting.ours(self.epoch))))
 
     def abort(self) -> None:
         """Close the connection at once.  Data that was not sent yet is lost."""
@@ -124,10 +121,6 @@ class Outgoing(_PeerConnection):
         super().connection_made(transport)
         connection = cast("socket.socket", transport.get_extra_info("socket"))
         connection.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, _KERNEL_BUFFER)
-        if self.greets:
-            self._transport.write(_framed(msgpack.encode(Greeting.ours(self.epoch))))
-        else:
-            self.greeted.set_result(Greeting(1, 1, "0.1.0"))
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Drop all frames that were not sent yet."""
@@ -156,8 +149,6 @@ class Outgoing(_PeerConnection):
 
     def check_alive(self) -> None:
         """Ping the peer for a heartbeat, or close the connection if it has missed several."""
-        if not self.greets:
-            return
         self.idle += 1
         if self.idle > _PATIENCE:
             self.abort()
@@ -200,7 +191,7 @@ class Outgoing(_PeerConnection):
 
     def _parts(self, frames: Iterator[bytes]) -> Iterator[bytes]:
         for frame in frames:
-            if self.greets and len(frame) > PIECE:
+            if len(frame) > PIECE:
                 yield from _pieces(frame)
             else:
                 yield _framed(frame)
@@ -252,10 +243,7 @@ class Incoming(_PeerConnection):
         """Identify the peer by its certificate, and send a :class:`.Greeting`."""
         super().connection_made(transport)
         self.peer = self._number_of(transport)
-        self._greeted = not self.greets
         self._links.add(self)
-        if self.greets:
-            self._transport.write(_framed(msgpack.encode(Greeting.ours(self.epoch))))
 
     def connection_lost(self, exc: Exception | None) -> None:
         """Forget the connection."""
@@ -263,7 +251,7 @@ class Incoming(_PeerConnection):
 
     def check_alive(self) -> None:
         """Close the connection if no data has arrived for a long time."""
-        self.idle += self.greets
+        self.idle += 1
         if self.idle > _PATIENCE_OF_LISTENERS:
             self.abort()
 
@@ -275,7 +263,7 @@ class Incoming(_PeerConnection):
         try:
             while len(self._data) >= begins + _LENGTH:
                 header = int.from_bytes(self._data[begins : begins + _LENGTH], "big")
-                flags = header & (_IS_PIECE | _HAS_MORE) if self.greets else 0
+                flags = header & (_IS_PIECE | _HAS_MORE)
                 length = header ^ flags
                 if self.peer is None or length + len(self._long) > LARGEST_FRAME:
                     raise WireError
@@ -296,10 +284,12 @@ class Incoming(_PeerConnection):
                 data, self._long = bytes(self._long), bytearray()
                 self._pass_on(peer, data)
         elif not self._greeted:
-            self._greeted = True  # Format compatibility is checked by the sending end.
-            with suppress(*MALFORMED):
+            try:  # The sending end compares the formats.
                 self._their_epoch = msgpack.decode(data, type=Greeting).epoch
-        elif data or not self.greets:
+            except MALFORMED:
+                raise WireError from None
+            self._greeted = True
+        elif data:
             self._pass_on(peer, data)
 
     def _pass_on(self, peer: int, data: bytes) -> None:
@@ -309,11 +299,7 @@ class Incoming(_PeerConnection):
 
     def _send_heartbeat(self) -> None:
         now = asyncio.get_running_loop().time()
-        if (
-            self.greets
-            and now - self._last_heartbeat > _HEARTBEAT_EVERY
-            and not self._transport.is_closing()
-        ):
+        if now - self._last_heartbeat > _HEARTBEAT_EVERY and not self._transport.is_closing():
             self._last_heartbeat = now
             self._transport.write(b"\0")
 
@@ -396,7 +382,7 @@ class Connections:
         self._attempts: dict[int, asyncio.Timeout] = {}
         """Peer number -> timeout of the connection attempt in progress."""
         self._refused: dict[int, Greeting] = {}
-        """Peer number -> greeting, for peers refused because their release is too new."""
+        """Peer number -> greeting, for peers refused because they have another format."""
         self._accepted: set[Incoming] = set()
         self._strangers: dict[asyncio.Task[None], None] = {}
         self._tasks: list[asyncio.Task[None]] = []
@@ -460,10 +446,6 @@ class Connections:
         heard = (link.peer for link in self._accepted if link.idle <= _PATIENCE)
         return {peer for peer in heard if peer is not None}
 
-    def understands(self, peer: int, format: int) -> bool:
-        """Return whether ``peer`` is connected and supports the message ``format``."""
-        return peer in self._links and self._links[peer].greeted.result().newest >= format
-
     def send(self, peer: int, frame: bytes, at_once: bool = True) -> None:
         """Send a short message to a peer; the message is lost if there is no connection.
 
@@ -523,7 +505,7 @@ class Connections:
         A peer in an earlier epoch is sent proofs of the membership changes that it has missed.
         """
         greeting = link.greeted.result()
-        if greeting.epoch < self._epoch and greeting.newest >= THIRD_FORMAT:
+        if greeting.epoch < self._epoch:
             link.send(self._missed_changes(greeting.epoch))
         return greeting.epoch == self._epoch
 
@@ -536,7 +518,7 @@ class Connections:
         each ``attempt`` starts with a different one.
 
         Raises:
-            OSError: the node cannot be reached, its release is too new, or another server answers.
+            OSError: the node cannot be reached, has another format, or another server answers.
         """
         loop = asyncio.get_running_loop()
         host, port = host_and_port(address)
@@ -569,11 +551,11 @@ class Connections:
         return link
 
     def _is_refused(self, peer: int, greeting: Greeting) -> bool:
-        """Return whether a peer's release is too new for this node, and log that once."""
-        if greeting.is_newer() and self._refused.get(peer) != greeting:
+        """Return whether a peer has another format than this node, and log that once."""
+        if greeting.refusal() and self._refused.get(peer) != greeting:
             self._refused[peer] = greeting
             LOG.error("cannot talk to node %d: %s", peer, greeting.refusal())
-        return greeting.is_newer()
+        return bool(greeting.refusal())
 
     def _identify(self, transport: asyncio.BaseTransport) -> int | None:
         """Return the number of the peer behind an incoming connection; None if it is not a peer.

@@ -1,4 +1,4 @@
-"""Message types between nodes (*frames*), and the greeting by which two nodes choose a format.
+"""Message types between nodes (*frames*), and the greeting by which two nodes compare formats.
 
 Clients send one or several inputs in a *request*, and nodes decide several requests together, as a
 *batch*.  All inputs are numbered from 0.  In a frame, ``sample`` is the number of the first input
@@ -158,10 +158,7 @@ class AnswerFrame(Struct, array_like=True, frozen=True, tag=7):
 
 
 class AwaitedFrame(Struct, array_like=True, frozen=True, tag=8):
-    """Names (hashes) of all requests that the sender's clients are waiting for.
-
-    PoQI 0.1 nodes do not understand this frame.
-    """
+    """Names (hashes) of all requests that the sender's clients are waiting for."""
 
     ready: tuple[bytes, ...]
     """Requests that are ready to be decided.  The recipient asks for any inputs that it lacks."""
@@ -169,10 +166,10 @@ class AwaitedFrame(Struct, array_like=True, frozen=True, tag=8):
     """Requests whose inputs the sender is still sending."""
     stuck_at: int = -1
     """Sample at which the sender has voted in vain.  A recipient at that sample decides the ready
-    requests again, even if it has their answers.  PoQI 0.7 and earlier ignore this."""
+    requests again, even if it has their answers."""
     delayed_by: tuple[int, ...] = ()
     """Nodes that hold up the sender's turn as leader, by its own word: it waits for their votes, or
-    its model works for their clients.  PoQI 0.9 and earlier ignore this."""
+    its model works for their clients."""
 
 
 class MemberChangesFrame(Struct, array_like=True, frozen=True, tag=9):
@@ -182,10 +179,7 @@ class MemberChangesFrame(Struct, array_like=True, frozen=True, tag=9):
 
 
 class ForwardedFrame(Struct, array_like=True, frozen=True, tag=10):
-    """Client's request forwarded to a peer, with the client's name.
-
-    Peers older than :data:`.THIRD_FORMAT` get a plain :class:`InputsFrame` instead.
-    """
+    """Client's request forwarded to a peer, with the client's name."""
 
     client: Annotated[str, Meta(max_length=LONGEST_NAME)]
     inputs: bytes
@@ -195,8 +189,8 @@ class ForwardedFrame(Struct, array_like=True, frozen=True, tag=10):
 class SignedStatement(Struct, array_like=True, frozen=True):
     """A node's signature on a message, as another node reports it.
 
-    The last three fields are those of the :class:`MessageFrame`.  PoQI 0.7 and earlier leave them
-    out, and then nothing shows that the signature is about ``sample``.
+    The last three fields are those of the :class:`MessageFrame`.  Without them, nothing shows that
+    the signature is about ``sample``.
     """
 
     sample: int
@@ -211,11 +205,10 @@ class SignedStatement(Struct, array_like=True, frozen=True):
 class KnownSignaturesFrame(Struct, array_like=True, frozen=True, tag=11):
     """Message that lists the recipient's latest signatures, as far as the sender knows them.
 
-    If the recipient's journal lacks one of these signatures, the journal is an old copy.  Peers
-    older than :data:`.THIRD_FORMAT` do not understand this frame.
+    If the recipient's journal lacks one of these signatures, the journal is an old copy.
 
     Attributes:
-        sample: the number of the sender's next input to decide; 0 from PoQI 0.3 and earlier.
+        sample: the number of the sender's next input to decide.
     """
 
     statements: tuple[SignedStatement, ...]
@@ -253,7 +246,7 @@ class HeadSignatureFrame(Struct, array_like=True, frozen=True, tag=14):
     size: Position
     signature: bytes
     cosignature: bytes = b""
-    """Time and signature as in C2SP's ``tlog-cosignature``; PoQI 0.4 sends none."""
+    """Time and signature as in C2SP's ``tlog-cosignature``; a liar may leave it out."""
 
 
 class ClockFrame(Struct, array_like=True, frozen=True, tag=17):
@@ -266,7 +259,7 @@ class FetchEntriesFrame(Struct, array_like=True, frozen=True, tag=15):
     """Message that asks for the entries after the ``size`` entries of the sender's history.
 
     Attributes:
-        subtrees: subtrees whose hashes the sender wants instead of entries.  PoQI 0.5 ignores this.
+        subtrees: subtrees whose hashes the sender wants instead of entries.
     """
 
     size: Position
@@ -366,20 +359,14 @@ def hashed(*parts: bytes) -> bytes:
 
 
 ALPN_NAME = "poqi"
-"""ALPN protocol name by which nodes signal in the TLS handshake that they send a :class:`Greeting`.
-PoQI 0.1 nodes do not offer it, and send no greeting."""
+"""ALPN protocol name, by which a node signals in the TLS handshake that it sends a greeting."""
 
-SECOND_FORMAT, THIRD_FORMAT, FOURTH_FORMAT, FIFTH_FORMAT = 2, 3, 4, 5
-"""Versions of the message format.  Format 2 added the :class:`Greeting`; format 3 added membership
-changes, client names and :class:`.KnownSignaturesFrame`; format 4 added the history, and format 5
-the :class:`ClockFrame`."""
-
-FORMAT = FIFTH_FORMAT
-"""Newest version of the message format.  This release also understands all earlier ones."""
+FORMAT = 5
+"""Version of the message format."""
 
 
 class Greeting(Struct, array_like=True, frozen=True):
-    """First message on a connection between two nodes, used to negotiate the message format.
+    """First message on a connection between two nodes, by which they compare their formats.
 
     Attributes:
         oldest: the oldest message format that the sender understands.
@@ -396,12 +383,15 @@ class Greeting(Struct, array_like=True, frozen=True):
     @classmethod
     def ours(cls, epoch: int) -> "Greeting":
         """Return this node's greeting in the given ``epoch``."""
-        return cls(1, FORMAT, __version__, epoch)
-
-    def is_newer(self) -> bool:
-        """Return whether the sender understands only formats that this release does not know."""
-        return self.oldest > FORMAT
+        return cls(FORMAT, FORMAT, __version__, epoch)
 
     def refusal(self) -> str:
-        """Explain that the sender's release is too new for this node."""
-        return too_new_error(self.oldest, FORMAT, self.release)
+        """Explain why the sender does not understand this node's format; "" if it does."""
+        if self.oldest > FORMAT:
+            return too_new_error(self.oldest, FORMAT, self.release)
+        if self.newest < FORMAT:
+            return (
+                f"it runs PoQI {self.release:.20}, whose messages have format {self.newest}, and "
+                f"this node needs format {FORMAT}; upgrade it"
+            )
+        return ""

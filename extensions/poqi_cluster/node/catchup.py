@@ -18,7 +18,6 @@ from poqi_cluster.monitoring.log import LOG
 from poqi_cluster.network.signatures import SIGNED_KINDS, UnknownEvidenceError
 from poqi_cluster.network.transport import Connections
 from poqi_cluster.network.wire import (
-    THIRD_FORMAT,
     CatchUpFrame,
     KnownSignaturesFrame,
     MessageFrame,
@@ -222,12 +221,8 @@ class JournalCheck:
         If one of them is missing from the peer's journal, the peer learns that its journal is an
         old copy.
         """
-        if self._connections.understands(peer, THIRD_FORMAT):
-            known = tuple(self._signatures[peer].values())
-            frame = KnownSignaturesFrame(known, self._core.state.sample)
-            self._connections.send(peer, packed(frame))
-        else:  # An older release does not report signatures, so this node does not wait for it.
-            self._count_answer(peer)
+        known = tuple(self._signatures[peer].values())
+        self._connections.send(peer, packed(KnownSignaturesFrame(known, self._core.state.sample)))
 
     def compare(self, peer: int, frame: KnownSignaturesFrame) -> None:
         """Check that this node's journal contains each signature that ``peer`` has seen it make."""
@@ -244,9 +239,9 @@ class JournalCheck:
             self._finding = f"{node_names(sorted(self._claiming))} have reported newer signatures"
         else:
             LOG.warning(
-                "node %d says that this node's journal is an old copy, but gives no proof: it is "
-                "faulty, or runs PoQI 0.7 or earlier.  Only if the folder was put back from a "
-                "copy, stop this node and give it new keys: poqi cluster replace",
+                "node %d says that this node's journal is an old copy, but gives no proof, so it "
+                "is probably faulty.  Only if the folder was put back from a copy, stop this node "
+                "and give it new keys: poqi cluster replace",
                 peer,
             )
 

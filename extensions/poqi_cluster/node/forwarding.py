@@ -17,15 +17,7 @@ from collections.abc import Callable, Collection, Iterable, Iterator
 
 from poqi_cluster.inputs import MOST_INPUTS
 from poqi_cluster.network.transport import PIECE, Connections
-from poqi_cluster.network.wire import (
-    SECOND_FORMAT,
-    THIRD_FORMAT,
-    AnswerFrame,
-    AwaitedFrame,
-    FetchFrame,
-    ForwardedFrame,
-    packed,
-)
+from poqi_cluster.network.wire import AnswerFrame, AwaitedFrame, FetchFrame, ForwardedFrame, packed
 from poqi_cluster.node.replies import ClientAnswers
 from poqi_cluster.node.requests import RequestPool
 
@@ -93,10 +85,7 @@ class InputSender:
         for forwarded in self.unsent:
             data = packed(forwarded)
             for peer in self._peers:
-                known = (
-                    data if self._connections.understands(peer, THIRD_FORMAT) else forwarded.inputs
-                )
-                self._connections.send(peer, known)
+                self._connections.send(peer, data)
         self.unsent.clear()
 
     def announce(self, *peers: int) -> None:
@@ -106,15 +95,12 @@ class InputSender:
             self.must_update = self.has_sent_long = False
         awaited = dict.fromkeys([*self._answers.awaited(), *self.relayed])
         for peer in peers or self._peers:
-            if self._connections.understands(peer, SECOND_FORMAT):
-                lists: tuple[list[bytes], list[bytes]] = [], []
-                for name in awaited:
-                    lists[self._is_sending(name, peer)].append(name)
-                ready, coming = map(tuple, lists)
-                frame = AwaitedFrame(ready, coming, self.stuck_at, self.delayed_by)
-                self._connections.send(peer, packed(frame))
-            else:  # Nodes of release 0.1 do not understand the frame, and need the inputs.
-                self._send_inputs(awaited, [peer])
+            lists: tuple[list[bytes], list[bytes]] = [], []
+            for name in awaited:
+                lists[self._is_sending(name, peer)].append(name)
+            ready, coming = map(tuple, lists)
+            frame = AwaitedFrame(ready, coming, self.stuck_at, self.delayed_by)
+            self._connections.send(peer, packed(frame))
 
     def relay(self, names: list[bytes]) -> None:
         """List the requests of a batch that this node began alone, as peers may lack them."""
@@ -158,12 +144,10 @@ class InputSender:
         """
         is_long = False
         for forwarded in self._requests.frames([name]):
-            knows = self._connections.understands(peer, THIRD_FORMAT)
             is_long = len(forwarded.inputs) > PIECE
-            yield packed(forwarded) if knows else forwarded.inputs
+            yield packed(forwarded)
         is_released = self._requests.arrived(name, peer, self._needed)
-        is_waiting_for_list = is_long and self._connections.understands(peer, SECOND_FORMAT)
-        if is_released or (is_waiting_for_list and not self._requests.is_held(name)):
+        if is_released or (is_long and not self._requests.is_held(name)):
             # A list that was sent from here would still call this transfer unfinished.
             self.has_sent_long = True
             self._wake()

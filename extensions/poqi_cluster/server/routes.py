@@ -25,7 +25,6 @@ from poqi_cluster.config import TLS_FILE
 from poqi_cluster.errors import ClusterError
 from poqi_cluster.history.checkpoint import TLOG, history_id
 from poqi_cluster.history.queries import ExtentQuery, query_of, tile_in
-from poqi_cluster.inputs import request_of
 from poqi_cluster.membership.changes import TooFewError
 from poqi_cluster.monitoring.log import LOG
 from poqi_cluster.monitoring.metrics import Latency, metrics
@@ -34,7 +33,6 @@ from poqi_cluster.network.strangers import Strangers
 from poqi_cluster.network.tls import tls_context
 from poqi_cluster.network.wire import WireError
 from poqi_cluster.node.loop import ClusterNode
-from poqi_cluster.node.replies import ADVICE, can_be_old
 from poqi_cluster.node.requests import BusyError
 from poqi_cluster.server.bodies import LARGEST_BODY, BodyReader
 from poqi_cluster.server.health import PROBLEMS, health_of, why_no_answer
@@ -168,9 +166,6 @@ class HttpApi:
             return _refusal(400, str(error))
         except ClusterError as error:
             return _refusal(503, str(error))
-        if self._node.folder.cluster.epoch and can_be_old(request.headers, request.content_type):
-            if self._node.old_clients.has_just_asked_elsewhere(client, request_of(inputs)[0]):
-                return _refusal(410, ADVICE)
         asks = self._sender_of(request)
         _refuse_for(asks.seconds_to_wait(len(inputs)), client, asks.rate)
         try:

@@ -74,7 +74,7 @@ def run(arguments: argparse.Namespace) -> int:
                     digest = digest and f" ({kind_of_digest(digest)} {digest[:12]})"
                     model = without_passwords(status.model)  # An earlier release sends it whole.
                     print_message(f"        model {model}{digest}; lag {status.lag}")
-                if status.history and status.history.origin:
+                if status.history.origin:
                     print_message(f"        {_history_line(status.history)}")
                 for problem in status.problems:
                     print_message(f"        {problem}")

@@ -38,13 +38,6 @@ def test_texts_and_records_reach_the_model_unchanged(values: list[object]) -> No
     assert values_of(read_inputs(frame)) == values
 
 
-def test_a_node_of_the_first_release_takes_a_text_for_an_array_that_no_model_knows() -> None:
-    frame = unpacked(request_of(["one", "three"])[1])
-    assert isinstance(frame, InputsFrame)
-    array = np.frombuffer(frame.data, np.dtype(frame.kind)).reshape(frame.shape)
-    assert (len(array), array.ndim) == (2, 7)
-
-
 @pytest.mark.slow_after_first
 @pytest.mark.parametrize(
     ("values", "reason"),

@@ -262,7 +262,7 @@ class FaultyMember:
         """Send some frames for which there is no occasion; its habits apply to them too."""
         node, sample = self.node, self.node.state.sample
         frames = [
-            unpacked(request_of(inputs(9))[1]),
+            wire.ForwardedFrame("", request_of(inputs(9))[1]),
             wire.ForwardedFrame("", request_of(np.zeros((1, PICTURE), np.uint8))[1]),
             wire.FetchFrame(tuple(self._names)),
             self._false_list(),

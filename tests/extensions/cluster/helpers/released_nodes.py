@@ -1,19 +1,21 @@
-"""Program that runs nodes of an earlier release, to test upgrades.
+"""Program that runs nodes of the last release, to test upgrades.
 
 PYTHONPATH must point to the code of the release.  ``released_nodes.py FOLDER PORT`` creates a
-cluster in a new folder.  Then it reads the commands ``start N``, ``stop N`` and ``end`` from the
-standard input.  The models return the first number of each input as its label.
+cluster in a new folder, and prints the file of its nodes' code.  Then it reads the commands
+``start N``, ``stop N`` and ``end`` from the standard input.  The models return the first number of
+each input as its label.
 """
 
 import asyncio
+import inspect
 import sys
 from contextlib import suppress
 from pathlib import Path
 
-from poqi_cluster.cluster_file import create, read_node
-from poqi_cluster.model import ModelProcess  # The module's name in the earlier release.
-
-from poqi_cluster.node import Node
+from poqi_cluster.admin.create import create
+from poqi_cluster.config import read_node
+from poqi_cluster.models.worker import ModelProcess
+from poqi_cluster.node.loop import ClusterNode
 
 
 class QuickModel(ModelProcess):
@@ -33,7 +35,7 @@ async def serve(folder):
         command, number = line.split()
         if command == "start":
             listens = asyncio.Event()
-            node = Node(read_node(folder / f"node{number}"), QuickModel(""))
+            node = ClusterNode(read_node(folder / f"node{number}"), QuickModel(""))
             running[number] = asyncio.create_task(node.run(listens.set))
             await listens.wait()
         else:
@@ -45,5 +47,5 @@ async def serve(folder):
 
 if __name__ == "__main__":
     create(Path(sys.argv[1]), ["127.0.0.1"] * 4, [""] * 4, 1, (), int(sys.argv[2]))
-    print("made", flush=True)
+    print(inspect.getfile(ClusterNode), flush=True)
     asyncio.run(serve(Path(sys.argv[1])))

@@ -21,7 +21,7 @@ from poqi_cluster.history.keeper import HistoryKeeper
 from poqi_cluster.models import worker
 from poqi_cluster.network import transport
 from poqi_cluster.network.wire import WireError
-from poqi_cluster.node import loop, replies
+from poqi_cluster.node import loop
 from poqi_cluster.server import service
 from tests.extensions.cluster.helpers.cluster_world import run_lab
 
@@ -193,9 +193,6 @@ class _Connections(transport.Connections):
         links = {peer: end.links.get(self._number) for peer, end in self._network.ends.items()}
         return {peer for peer, link in links.items() if link and link.end is self}
 
-    def understands(self, peer, format):
-        return peer in self.links
-
     def send(self, peer, frame, at_once=True):
         link = self.links.get(peer)
         for data in self._network.tamper(self._number, peer, frame) if link else ():
@@ -242,7 +239,7 @@ def run_simulated(folder, scenario, nodes=range(4)):
         await scenario(lab)
 
     with pytest.MonkeyPatch.context() as patch:
-        for module in time, transport, replies, worker:
+        for module in time, transport, worker:
             patch.setattr(module, "monotonic", lambda: network.clock.now)
         patch.setattr(time, "time", network.time_of_day)
         # The search for damage is paced by the real time that it takes.

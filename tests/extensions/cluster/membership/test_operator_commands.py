@@ -4,7 +4,6 @@ import asyncio
 import shutil
 from base64 import b64encode
 from hashlib import sha256
-from http.client import HTTPSConnection
 
 import pytest
 
@@ -12,11 +11,7 @@ from poqi.client import Cluster
 from poqi_cluster.admin.create import create
 from poqi_cluster.admin.membership import Operator
 from poqi_cluster.admin.provision import model_of
-from poqi_cluster.config import host_and_port
 from poqi_cluster.errors import ClusterError
-from poqi_cluster.inputs import request_of
-from poqi_cluster.network.tls import client_context
-from poqi_cluster.node import replies
 from poqi_common.errors import CommandError
 from tests.extensions.cluster.helpers.cluster_folders import (
     change_settings,
@@ -24,8 +19,7 @@ from tests.extensions.cluster.helpers.cluster_folders import (
     public_key,
     settings_of,
 )
-from tests.extensions.cluster.helpers.cluster_world import PATIENCE, free_port, inputs
-from tests.extensions.cluster.helpers.new_members import begun
+from tests.extensions.cluster.helpers.cluster_world import free_port
 from tests.extensions.cluster.helpers.operators import run_with_operators
 
 
@@ -72,52 +66,6 @@ def test_an_operator_of_all_nodes_needs_one_command_for_each_change(tmp_path, ca
         assert f"{folder / 'node1'} is node 0 from now on" in said
         await operators.classify(client, 6)
         assert client.description.epoch == 5
-
-    run_with_operators(tmp_path, capsys, scenario)
-
-
-def asked_as_the_first_release_does(cluster, token, node, label):
-    """Send a request with the headers of a client of the first release.
-
-    Returns the HTTP status and the body of the response.
-    """
-    host, port = host_and_port(cluster.members[node].http)
-    connection = HTTPSConnection(host, port, context=client_context(cluster), timeout=PATIENCE)
-    body = request_of(inputs(label))[1]
-    connection.putrequest("POST", "/v1/classify", skip_accept_encoding=True)
-    for name, value in {
-        "Authorization": f"Bearer {token}",
-        "Content-Type": "application/msgpack",
-        "Content-Length": str(len(body)),
-    }.items():
-        connection.putheader(name, value)
-    connection.endheaders(body)
-    answer = connection.getresponse()
-    return answer.status, answer.read().decode()
-
-
-@pytest.mark.slow  # Runs real nodes.
-def test_a_client_of_the_first_release_is_told_which_file_to_copy(tmp_path, capsys, monkeypatch):
-    monkeypatch.setattr(replies, "_AT_ONCE", PATIENCE)  # A busy machine retries slowly.
-
-    async def scenario(operators):
-        lab, folder = operators.lab, operators.lab.folder
-        cluster, token = description_in(folder), (folder / "token").read_text().strip()
-
-        async def ask(node, label):
-            asked = asked_as_the_first_release_does, cluster, token, node, label
-            return await asyncio.to_thread(*asked)
-
-        assert [(await ask(node, 1))[0] for node in (0, 2)] == [200, 200]
-        await operators.run("rotate", folder, 1)
-        await begun(lab, 1)
-        await lab.connected()
-        for label in 1, 2, 2:
-            assert (await ask(0, label))[0] == 200
-            status, said = await ask(2, label)
-            assert status == 410
-            assert "copy cluster.toml from the folder of the cluster" in said
-        assert (await ask(3, 4))[0] == 200  # A client with the current file gets an answer.
 
     run_with_operators(tmp_path, capsys, scenario)
 

@@ -265,7 +265,7 @@ def test_a_leader_is_not_named_if_a_peer_secretly_keeps_a_model_busy(tmp_path, b
             await until_turn_of(lab, 0)
             faulty.habits["SignedPrediction"] = Habit("withholds", HONEST)
             lab.models[busy].seconds = 0.8
-            lab.network.send(3, busy, request_of(new_input(1))[1])
+            lab.network.send(3, busy, packed(wire.ForwardedFrame("", request_of(new_input(1))[1])))
             await asyncio.sleep(0.002)
             lab.models[busy].seconds = 0.03
             lab.network.send(3, busy, packed(wire.AwaitedFrame((), ())))

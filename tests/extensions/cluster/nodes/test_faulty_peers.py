@@ -14,6 +14,7 @@ from poqi_cluster.network.wire import (
     BatchPart,
     CatchUpFrame,
     FetchFrame,
+    ForwardedFrame,
     InputsFrame,
     MessageFrame,
     WireError,
@@ -116,7 +117,7 @@ def test_a_node_signs_one_answer_for_a_batch_whatever_its_leader_announces(
         first, second = request_of(inputs(5)), request_of(inputs(6))
         for label, (name, data) in enumerate([first, second, first, second]):
             lab.models[1].answer = (label,)
-            liar.connections.send(1, data)
+            liar.connections.send(1, packed(ForwardedFrame("", data)))
             liar._send_frame(batch_of(liar, BatchPart(name, 1)), 1)
             await asyncio.sleep(0.02)
         digests = [message.partition(b'"label":[')[2].partition(b",")[0] for message in signed]
@@ -196,7 +197,7 @@ def test_a_flood_of_messages_is_kept_within_limits(tmp_path: Path) -> None:
         liar, victim = lab.nodes[0], lab.nodes[1]
         for number in range(2000):
             pixels = np.array([[200, number % 256, number // 256]], np.uint8)
-            liar.connections.send(1, request_of(pixels)[1])
+            liar.connections.send(1, packed(ForwardedFrame("", request_of(pixels)[1])))
             frame = MessageFrame("SignedPrediction", 10**6 + number, b"{}", b"", (b"x" * 64,))
             liar.connections.send(1, packed(frame))
         await lab.ask(5, at=2)

@@ -52,6 +52,11 @@ def tell(node, *frames):
             node._receive(3, frame if isinstance(frame, bytes) else packed(frame))
 
 
+def forwarded(inputs):
+    """Return the frame in which a peer forwards these packed inputs."""
+    return wire.ForwardedFrame("", inputs)
+
+
 def settings(lab):
     """Return the content of the honest nodes' files, except for journals and histories."""
     files = lab.folder.glob("node[012]/*")
@@ -126,9 +131,10 @@ def test_a_peer_cannot_fill_the_journal(tmp_path):
 def test_inputs_that_cannot_be_joined_stop_nobody(tmp_path):
     async def scenario(lab):
         victim = lab.nodes[0]
-        tell(victim, *(wire.InputsFrame(kind, (1, 0, 2**62), b"") for kind in ("|u1", ">u1")))
+        for kind in "|u1", ">u1":
+            tell(victim, forwarded(packed(wire.InputsFrame(kind, (1, 0, 2**62), b""))))
         with pytest.raises(WireError):
-            victim._receive(3, msgpack.encode([3, "|u1", [1], b"1", [[[]]]]))
+            victim._receive(3, packed(forwarded(msgpack.encode([3, "|u1", [1], b"1", [[[]]]]))))
         await lab.until(lambda: victim.status().counts.failures > 2)
 
     # If node 3 ran, its list of waiting requests would withdraw these inputs.
@@ -148,7 +154,7 @@ def test_only_what_operators_have_approved_gets_into_the_list_of_members(tmp_pat
         change, before = NewMember(lab, 4, (0, 1, 2)).change, lab.nodes[0].folder.cluster
         padded = change[:-1] + b',"more":' + b"[" * 500 + b"]" * 500 + b"}"
         for number in range(3):
-            tell(lab.nodes[number], change_request(padded)[1])
+            tell(lab.nodes[number], forwarded(change_request(padded)[1]))
         await lab.until(lambda: lab.nodes[0].counts.decisions and not lab.nodes[0].status().waiting)
         assert lab.nodes[0].folder.cluster == before
         lab.nodes[0].change(padded)  # The node of the operator leaves the rest out.
@@ -169,13 +175,13 @@ def test_only_what_operators_have_approved_gets_into_the_list_of_members(tmp_pat
 def test_a_change_is_proved_although_an_earlier_vote_on_it_has_failed(tmp_path):
     async def scenario(lab):
         name, data = change_request(NewMember(lab, 4, (0, 1, 2)).change)
-        tell(lab.nodes[1], data)
+        tell(lab.nodes[1], forwarded(data))
         lab.nodes[1]._requests.decide(name, 1)  # As after its last try.
         for signer in 0, 3:  # Node 0 signs this if a leader announces a change that it lacks.
             failed = lab.nodes[signer]._answers.sign(0, ((name, (None,)),))
             lab.nodes[1]._receive(signer, packed(failed))
         for number in 0, 2:
-            tell(lab.nodes[number], data)
+            tell(lab.nodes[number], forwarded(data))
         await begun(lab, 1, 0, 1, 2)
 
     run_lab(tmp_path, scenario)
@@ -198,8 +204,9 @@ def frames_of_every_kind(lab, heard):
                 frames.append(structs.replace(old, sample=sample, message=message))
     frames += [
         unpacked(request_of(inputs(9))[1]),
-        unpacked(request_of(["text"])[1]),
-        unpacked(change_request(NewMember(lab, 4, (3,)).change)[1]),
+        forwarded(request_of(inputs(9))[1]),
+        forwarded(request_of(["text"])[1]),
+        forwarded(change_request(NewMember(lab, 4, (3,)).change)[1]),
         wire.FetchFrame((name,)),
         wire.AwaitedFrame((name,), (bytes(32),)),
         wire.CatchUpFrame(0),

@@ -183,12 +183,12 @@ def test_a_peer_cannot_lengthen_timeouts_by_announcing_inputs_and_sending_them_l
         for _ in range(8):
             await until_turn_of(lab, 0)
             name, data = request_of(new_input(1))
-            lab.network.send(3, 0, data)
+            lab.network.send(3, 0, packed(wire.ForwardedFrame("", data)))
             for peer in 1, 2:
                 lab.network.send(3, peer, packed(wire.AwaitedFrame((), (name,))))
             await asyncio.sleep(0.3 * lab.nodes[1]._timeouts.timeout())
             for peer in 1, 2:
-                lab.network.send(3, peer, data)
+                lab.network.send(3, peer, packed(wire.ForwardedFrame("", data)))
             await asyncio.sleep(1)
         assert lab.nodes[0]._timeouts.timeout() == timeout(0.01)
 
@@ -252,7 +252,7 @@ def test_a_peer_cannot_withdraw_the_request_of_another_node_for_good(tmp_path):
         FaultyPeer(lab, KINDS)
         shown = new_input(5)
         for peer in 1, 2:  # Its copy arrives first.
-            lab.network.send(3, peer, request_of(shown)[1])
+            lab.network.send(3, peer, packed(wire.ForwardedFrame("", request_of(shown)[1])))
         asked = lab.nodes[0].classify(shown)
         for _ in range(150):
             for peer in 1, 2:
@@ -277,7 +277,7 @@ def test_a_peer_cannot_lengthen_timeouts_by_delaying_honest_votes(tmp_path):
             if leader != 3:
                 for peer in {0, 1, 2} - {leader}:
                     lab.network.send(3, peer, packed(wire.AwaitedFrame((), (name,))))
-                lab.network.send(3, leader, data)
+                lab.network.send(3, leader, packed(wire.ForwardedFrame("", data)))
                 await lab.until(lambda leader=leader: lab.nodes[0].state.sample % 4 != leader)
             else:
                 await asyncio.sleep(5)
@@ -438,7 +438,7 @@ def test_a_leader_that_enters_its_ballot_long_before_its_peers_is_followed(tmp_p
         FaultyPeer(lab, KINDS)
         errors = signed_times(lab.nodes[1])
         await asyncio.sleep(0.1)
-        lab.network.send(3, 0, request_of(new_input(1))[1])
+        lab.network.send(3, 0, packed(wire.ForwardedFrame("", request_of(new_input(1))[1])))
         await asyncio.sleep(5 * timeout(2))
         assert max(lab.nodes[number].counts.ballots for number in HONEST) == 1
         assert max(errors) < TOLERANCE

@@ -1,4 +1,4 @@
-"""Nodes of earlier releases interoperate with nodes of this release, and can be upgraded."""
+"""Nodes of the last release interoperate with nodes of this release, and can be upgraded."""
 
 import asyncio
 import os
@@ -8,29 +8,27 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from msgspec import json
 
 from poqi_cluster.certificate import verify
 from poqi_cluster.config import read_cluster
-from poqi_cluster.network.wire import THIRD_FORMAT, Greeting
+from poqi_cluster.network.wire import Greeting
 from poqi_cluster.storage.export import trace_of
 from tests.extensions.cluster.helpers.cluster_world import PATIENCE, free_port, inputs, run_lab
-from tests.extensions.cluster.helpers.new_members import NewMember, begun
 
 pytestmark = pytest.mark.slow  # Runs real nodes.
 
 ROOT = Path(__file__).parents[4]
-FIRST_RELEASE, SECOND_FORMAT = "d83d1e6", "1f481b8"
-"""Git commits of two releases: the very first, and the first to send a :class:`.Greeting`."""
+LAST_RELEASE = "10afb1c85"
+FOLDERS = ["checker", "ensembles", "extensions", "runner", "traces"]
 
 
 @pytest.fixture(scope="session")
-def released(tmp_path_factory, request):
-    """Extract the code of an earlier release from the history of this repository."""
+def released(tmp_path_factory):
+    """Extract the code of the last release from the history of this repository."""
     folder = tmp_path_factory.mktemp("released")
-    packages = ["poqi_core", "traces", "cluster"]
+    packages = ["poqi_core", "poqi_common", *FOLDERS]
     archive = subprocess.run(
-        ["git", "archive", request.param, *packages], cwd=ROOT, capture_output=True
+        ["git", "archive", LAST_RELEASE, *packages], cwd=ROOT, capture_output=True
     )
     if archive.returncode:
         pytest.skip("the history of the repository is not here, and so no earlier release")
@@ -40,12 +38,12 @@ def released(tmp_path_factory, request):
 
 def environment(code):
     """Return environment variables with which Python imports the code in the folder ``code``."""
-    packages = [code, code / "traces", code / "cluster"]
+    packages = [code, *(code / folder for folder in FOLDERS)]
     return {**os.environ, "PYTHONPATH": os.pathsep.join(map(str, packages))}
 
 
 class ReleasedNodes:
-    """Process that runs nodes of an earlier release; a test starts and stops each node."""
+    """Process that runs nodes of the last release; a test starts and stops each node."""
 
     def __init__(self, code, folder):
         self.process = subprocess.Popen(
@@ -60,7 +58,7 @@ class ReleasedNodes:
             stdout=subprocess.PIPE,
             text=True,
         )
-        assert self.process.stdout.readline() == "made\n"
+        assert Path(self.process.stdout.readline().strip()).is_relative_to(code)
 
     async def do(self, command, number):
         self.process.stdin.write(f"{command} {number}\n")
@@ -71,7 +69,6 @@ class ReleasedNodes:
         self.process.communicate("end\n", timeout=PATIENCE)
 
 
-@pytest.mark.parametrize("released", [FIRST_RELEASE, SECOND_FORMAT], indirect=True)
 def test_a_cluster_is_upgraded_node_by_node_while_clients_ask(released, tmp_path):
     old = ReleasedNodes(released, tmp_path / "lab")
 
@@ -86,7 +83,6 @@ def test_a_cluster_is_upgraded_node_by_node_while_clients_ask(released, tmp_path
             await old.do("start", number)
         lab.start(0)
         await lab.until(lambda: lab.nodes[0].connections.connected == {1, 2, 3})
-        assert not lab.nodes[0].connections.understands(1, THIRD_FORMAT)
         first = await lab.ask(1, 2)
         long = np.full((1, 300_000), 5, np.uint8)
         assert (await lab.nodes[0].classify(long)).labels == (5,)
@@ -107,54 +103,16 @@ def test_a_cluster_is_upgraded_node_by_node_while_clients_ask(released, tmp_path
     assert (trace.breach, trace.byzantine) == (None, ())
 
 
-@pytest.mark.parametrize("released", [FIRST_RELEASE], indirect=True)
-def test_a_node_of_the_first_release_follows_a_change_of_members_once_it_is_upgraded(
-    released, tmp_path
-):
-    """The first release does not support membership changes.
-
-    A node of that release abstains when the others vote on a change.  They decide without it.
-    """
-    old = ReleasedNodes(released, tmp_path / "lab")
-
-    async def scenario(lab):
-        await old.do("start", 3)
-        lab.start(0, 1, 2)
-        await lab.until(lambda: lab.nodes[0].connections.connected == {1, 2, 3})
-        before = await lab.ask(1, 2)
-        new = NewMember(lab, 4, (0, 1, 2))
-        lab.nodes[0].change(new.change)
-        await begun(lab, 1)
-        new.start()
-        certificates.extend([before, await lab.ask(3, 4)])
-        await old.do("stop", 3)
-        lab.start(3)
-        await begun(lab, 1)
-        await lab.ask(5, at=3)
-
-    certificates = []
-    try:
-        run_lab(tmp_path, scenario, nodes=())
-    finally:
-        old.end()
-    # A client of the first release needs only the new cluster.toml.
-    (tmp_path / "new.cert").write_bytes(json.encode(certificates[1]))
-    check = f"""
-import json, numpy
-from pathlib import Path
-from poqi_cluster.certificate import verify
-from poqi_cluster.cluster_file import read_cluster
-document = json.loads(Path("{tmp_path}/new.cert").read_text())
-verify(read_cluster(Path("{tmp_path}/lab/node0")), document, numpy.array([[3, 7], [4, 7]], "u1"))
-"""
-    # Run in the release's folder, since Python imports from the current folder first.
-    program = [sys.executable, "-c", check]
-    subprocess.run(program, env=environment(released), cwd=released, check=True)
-
-
-def test_a_node_that_speaks_only_a_later_format_is_named_once(tmp_path, monkeypatch, caplog):
-    later = Greeting(9, 9, "7.1.0")
-    monkeypatch.setattr(Greeting, "ours", lambda epoch: later)
+@pytest.mark.parametrize(
+    ("other", "reasons"),
+    [
+        (Greeting(9, 9, "7.1.0"), ["node 1: it has format 9", "PoQI 7.1.0 reads it"]),
+        (Greeting(1, 4, "0.4.0"), ["node 1: it runs PoQI 0.4.0", "upgrade it"]),
+    ],
+    ids=["later", "earlier"],
+)
+def test_a_node_with_another_format_is_named_once(other, reasons, tmp_path, monkeypatch, caplog):
+    monkeypatch.setattr(Greeting, "ours", lambda epoch: other)
 
     async def scenario(lab):
         lab.start(0, 1)
@@ -164,5 +122,4 @@ def test_a_node_that_speaks_only_a_later_format_is_named_once(tmp_path, monkeypa
 
     run_lab(tmp_path, scenario, nodes=())
     assert len(caplog.messages) == 2
-    assert "cannot talk to node 1: it has format 9" in caplog.text
-    assert "PoQI 7.1.0 reads it" in caplog.text
+    assert all(reason in caplog.text for reason in reasons)
