@@ -31,7 +31,6 @@ from poqi.evaluating.votes import warnings_about_missing_votes
 from poqi.experimenting.running import open_store
 from poqi.options.answers import add_source_options, read_source, spell_source
 from poqi.options.common import add_readings_options, whole_number_from
-from poqi_common.core_edits import edited_rules
 from poqi_common.errors import CommandError, Exit
 from poqi_common.resources import cores
 from poqi_common.terminal import measure_width, print_warnings
@@ -39,7 +38,6 @@ from poqi_common.words import without_passwords
 from poqi_core import ConfigError
 from poqi_core.readings import Readings
 from poqi_ensembles.experiments.schedule import run_all
-from poqi_ensembles.paper.earlier_runs import EarlierRuns, runs_without_digest, variants_of
 from poqi_ensembles.paper.experiments import SEEDS, VARIANTS, design_of
 from poqi_ensembles.paper.tables import DataSetResult, tables_page
 from poqi_runner.errors import DataError
@@ -87,7 +85,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace) -> int:
     """Run the experiment of each data set, and print the tables."""
     variants = _variants(arguments)
-    folder = _folder_for_runs(arguments.output)
+    folder = arguments.output
     if arguments.model and not arguments.inputs:
         arguments.data_set = arguments.papers_data_set
     results = []
@@ -98,20 +96,16 @@ def run(arguments: argparse.Namespace) -> int:
             source = data.evaluated
             design = design_of(source, variants, arguments.seeds, every_attack=arguments.all)
             store = open_store(source.ensemble, folder)
-            earlier = EarlierRuns(arguments.output, source, design)
-            load_earlier = (lambda *_: None) if edited_rules() else earlier.load
-            runs = run_all(source.ensemble, design, store, arguments.workers, load_earlier)
+            runs = run_all(source.ensemble, design, store, arguments.workers)
             command = _spell_evaluation(arguments, data.source)
             renumbering = data.reading.renumbering if data.reading else ""
-            results.append(
-                DataSetResult(source, design, runs, earlier.releases, command, renumbering)
-            )
+            results.append(DataSetResult(source, design, runs, command, renumbering))
     except (DataError, ConfigError) as error:
         raise CommandError(str(error)) from None
     except KeyboardInterrupt:
         raise CommandError(
-            f"interrupted; finished runs are kept in {folder or 'the cache'}, and the same command "
-            "resumes from there",
+            f"interrupted; finished runs are kept in {folder}, and the same command resumes from "
+            "there",
             Exit.INTERRUPTED,
         ) from None
     print(tables_page(results, every_attack=arguments.all, width=measure_width(sys.stdout)))
@@ -138,35 +132,12 @@ def _spell_evaluation(arguments: argparse.Namespace, source: AnswerSource) -> st
     return without_passwords(shlex.join(["poqi", "evaluate", *words]))
 
 
-def _folder_for_runs(given: Path) -> Path | None:
-    """Return the folder of ``--output``; None, for the cache, if it is an earlier release's."""
-    if not runs_without_digest(given):
-        return given
-    use = "for figures of this release alone, name a new --output"
-    if edited_rules():
-        use = "they are not used, as your rules are edited"
-    note = (
-        f"the runs in {given} are of an earlier release; {use}.  They stay as they are, and new "
-        "ones are kept in PoQI's cache"
-    )
-    print_warnings("paper tables", [note])
-    return None
-
-
 def _variants(arguments: argparse.Namespace) -> Mapping[str, Readings]:
     """Return the variants of the protocol that get rows, by their names."""
-    known = variants_of(arguments.output)
-    if known != VARIANTS:
-        note = (
-            f"an earlier release began {arguments.output}, so the tables keep its rows: hardened "
-            "means outcome=vote; for the profile experiments and today's hardened, name a new "
-            "--output"
-        )
-        print_warnings("paper tables", [note])
-    variants = dict([*known.items()][: None if arguments.all else 1])
+    variants = dict([*VARIANTS.items()][: None if arguments.all else 1])
     if arguments.profile is not None or arguments.reading:
         arguments.profile = arguments.profile or "paper"
         readings = select_readings_for_classes(arguments.profile, arguments.reading)
         new = ", ".join(["PoQI", arguments.profile, *sorted(arguments.reading)])
-        variants[next((name for name in known if known[name] == readings), new)] = readings
+        variants[next((name for name in VARIANTS if VARIANTS[name] == readings), new)] = readings
     return variants

@@ -1,6 +1,6 @@
 """Make all runs of an experiment that are not stored yet, in several processes."""
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing
 from itertools import product
 from pathlib import Path
@@ -39,16 +39,8 @@ class _Job(NamedTuple):
         return any(has_users_code(method, self.setting) for method in self.methods)
 
 
-def run_all(
-    ensemble: Ensemble,
-    design: Design,
-    store: RunStore | None,
-    workers: int,
-    load_earlier: Callable[[AnyMethod, RunSetting], Measurement | None] = lambda *_: None,
-) -> Runs:
+def run_all(ensemble: Ensemble, design: Design, store: RunStore | None, workers: int) -> Runs:
     """Run every method under every attack and choice of liars, and show the progress.
-
-    ``load_earlier`` is asked before ``store``, for a run that an earlier release has made.
 
     Raises:
         DataError: a user's code fails, or a run cannot be stored.
@@ -58,9 +50,7 @@ def run_all(
     for setting in _all_settings(design):
         missing = []
         for method in design.methods:
-            stored = load_earlier(method, setting)
-            if stored is None and store is not None:
-                stored = store.load(method, setting)
+            stored = None if store is None else store.load(method, setting)
             if stored is None:
                 missing.append(method)
             else:

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from poqi_common.core_edits import name_with_edits
 from poqi_common.fitted_tables import Rows, fitted_table, split_columns
 from poqi_common.terminal import printable
-from poqi_common.words import counted, joined, percent
+from poqi_common.words import counted, percent
 from poqi_ensembles.experiments.design import Design
 from poqi_ensembles.experiments.measurement import Measurement
 from poqi_ensembles.experiments.methods import ProtocolMethod
@@ -62,7 +62,6 @@ class DataSetResult(NamedTuple):
     """The experiment on one data set.  All of them have the same methods.
 
     Attributes:
-        releases: the earlier releases that made some of the runs.
         command: the command that evaluates the same outputs.
         renumbering: how the true labels were converted to classes, if they were.
     """
@@ -70,7 +69,6 @@ class DataSetResult(NamedTuple):
     source: EvaluatedFile
     design: Design
     all_runs: Runs
-    releases: Collection[str] = ()
     command: str = "poqi evaluate"
     renumbering: str = ""
 
@@ -171,9 +169,6 @@ def _notes(
         yield from _explain_mark(result)
         if result.renumbering:
             yield f"{name} here: {result.renumbering}."
-        if result.releases:
-            releases = joined(sorted(result.releases))
-            yield f"{name} here has figures of stored runs that PoQI {releases} made."
         for liars, needed in list_left_out(source, every_attack=every_attack).items():
             yield (
                 f"The rows with {counted(liars, 'liar')} are left out: they need {needed} "
@@ -353,9 +348,7 @@ def _every_attack(result: DataSetResult, rows: Sequence[_Row]) -> Iterator[_Tabl
 
 
 def _format_way(runs: Sequence[Measurement], way: str) -> str:
-    """Format the share of a way to decide; a dash if a stored run lacks the count."""
-    if any(way not in run.decided_by for run in runs):
-        return "-"
+    """Format the share of a way to decide."""
     return _percent([run.decided_by[way] for run in runs])
 
 

@@ -40,7 +40,7 @@ from poqi_traces.custom.trace import ToldRun
 from poqi_traces.itf.codec import Json, decode, encode
 
 FORMAT = 2
-"""The format of the folder.  Format 1 had pickles, in subfolders whose names begin with a digit."""
+"""The format of the folder."""
 
 _EVERY = 30.0
 """Seconds between two checkpoints."""
@@ -77,7 +77,7 @@ class _About(NamedTuple):
     """The content of ``search.json``.
 
     Attributes:
-        python: the version of Python, whose bytecode is hashed; a stored file may lack it.
+        python: the version of Python, whose bytecode is hashed.
         protocol, definition, reached: the hashes in the :class:`.ProtocolHash`.
         read: path -> digest, of each further file that the protocol has imported or read.
         facts: what the checker had learnt about the protocol when the search began.
@@ -120,7 +120,7 @@ class SearchFolder:
         ``noted`` comes from :func:`.noting_files`, and grows while the protocol runs.
 
         Raises:
-            ModelError: the folder cannot be created, or has an earlier search of another protocol.
+            ModelError: the folder cannot be created.
         """
         self.path, self.protocol = path, protocol
         self.notes: list[str] = []
@@ -128,22 +128,7 @@ class SearchFolder:
         self._read = {self._stored(file): digest_of_file(file) for file in protocol.files}
         with self.writing():
             path.mkdir(parents=True, exist_ok=True)
-        earlier = next(path.glob(f"[0-9]*-[0-9]*/{_ABOUT}"), None)
         self.is_resumed = any(path.glob(f"part-*/{_ABOUT}"))
-        if earlier is not None and not self.is_resumed:
-            with self.reading():
-                source = json.loads(earlier.read_text("utf-8")).get("protocol", protocol.source)
-            self.require_source(source)
-            self.start_again("has the pickles of an earlier release, which stay there unread")
-
-    def require_source(self, source: str) -> None:
-        """Check that a saved search with this hash has the protocol's source and settings.
-
-        Raises:
-            ModelError: it has not.
-        """
-        if source != self.protocol.source:
-            raise self.refusal(_ANOTHER)
 
     def require_inputs(self, about: _About) -> None:
         """Check that the code, the values and the files that a saved search used are unchanged.
@@ -152,16 +137,15 @@ class SearchFolder:
             ModelError: the user has changed one.
             _OutdatedError: an upgrade has changed one, or has made them incomparable.
         """
-        self._require_files(about.read)
         protocol = self.protocol
-        hashes = protocol.definition, protocol.reached
-        if (about.definition, about.reached) in (hashes, protocol.with_paths):
+        if about.protocol != protocol.source:
+            raise self.refusal(_ANOTHER)
+        self._require_files(about.read)
+        if (about.definition, about.reached) == (protocol.definition, protocol.reached):
             self._read |= about.read
-        elif about.python not in ("", _PYTHON):
+        elif about.python != _PYTHON:
             raise _OutdatedError(f"is of Python {about.python}, which compiles code differently")
-        elif not about.python and (about.definition, hashes) != (hashes[0], protocol.with_paths):
-            raise _OutdatedError(f"by PoQI {about.poqi} had other paths, parameters or Python")
-        elif about.definition not in (protocol.definition, protocol.with_paths[0]):
+        elif about.definition != protocol.definition:
             raise self.refusal(_ANOTHER)
         else:
             raise self.refusal("with other values or code that the protocol uses")
@@ -243,22 +227,15 @@ class Checkpoint:
         """
         self.folder, self.path = folder, folder.path / f"part-{name}"
         self.about: _About | None = None
-        self._is_of_one_file = False
-        """Whether the saved search names no files, and was resumed as none seemed to be needed."""
         if not (self.path / _ABOUT).exists():
             return
         with folder.reading():
             found = json.loads((self.path / _ABOUT).read_text("utf-8"))
-            if found.get("format", 1) < FORMAT:
-                folder.start_again("has an earlier format")
-                return
-            if found["format"] > FORMAT:
+            if found.get("format", 1) > FORMAT:
                 raise ModelError(
                     f"the search in {folder.path} has the format {found['format']}, and this PoQI "
                     f"reads {FORMAT}; resume it with PoQI {found['poqi']}, or name another folder"
                 )
-            folder.require_source(found["protocol"])
-            found.setdefault("python", "")
             try:
                 about = self._checked(found)
             except _OutdatedError as reason:
@@ -296,14 +273,10 @@ class Checkpoint:
 
     def _checked(self, found: dict[str, Json]) -> _About:
         """Return the content of ``search.json``; see :meth:`SearchFolder.require_inputs`."""
-        folder = self.folder
-        if "read" not in found:
-            if folder.protocol.reached or folder.files_read():
-                raise _OutdatedError("does not say which other code and files it rests on")
-            found |= {"reached": "", "read": {}}
-            self._is_of_one_file = True
+        if found.get("format") != FORMAT or not found.keys() >= {*_About._fields}:
+            raise _OutdatedError("has an earlier format")
         about = _About._make(found[name] for name in _About._fields)
-        folder.require_inputs(about)
+        self.folder.require_inputs(about)
         return about
 
     def write_states(self, search: UnfinishedSearch, first: int, most: int) -> _StateFile:
@@ -331,13 +304,7 @@ class Checkpoint:
         return np.split(states, np.cumsum(file.rows)[:-1])
 
     def write(self, about: _About) -> None:
-        """Replace ``search.json``, and delete the files of states that it no longer names.
-
-        Raises:
-            ModelError: the resumed search may rest on other content of a file that was read since.
-        """
-        if self._is_of_one_file and about.read:
-            raise self.folder.refusal(f"without a record of {next(iter(about.read))}")
+        """Replace ``search.json``, and delete the files of states that it no longer names."""
         with replacing(self.path / _ABOUT) as file:
             file.write(json.dumps(about._asdict(), separators=(",", ":")).encode())
         self.about = about

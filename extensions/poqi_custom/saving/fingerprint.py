@@ -27,8 +27,6 @@ class ProtocolHash(NamedTuple):
             define several protocols, for example with three nodes and with five.
         reached: hash of the code and the values that these use in turn, such as an imported
             function or a constant; empty if there are none.
-        with_paths: ``definition`` and ``reached`` as checkpoints up to 0.5.1 have them, with the
-            absolute paths of modules and files.
         files: the files of the modules in which those were found.
         folder: the folder of the file that defines the first process.
     """
@@ -36,7 +34,6 @@ class ProtocolHash(NamedTuple):
     source: str
     definition: str
     reached: str
-    with_paths: tuple[str, str]
     files: Collection[str]
     folder: Path
 
@@ -62,14 +59,13 @@ def hash_of_protocol(
     }
     walk = _Walk(modules)
     defining = list(walk.parts([*processes, *functions]))
-    reached = [_MODULE.sub(r"\1", part) for part in walk.remaining_parts()]
+    reached = list(walk.remaining_parts())
     first = _file_of(type(processes[0]).__module__)
     folder = Path(first).resolve().parent if first else Path.cwd()
     return ProtocolHash(
         digest.hexdigest(),
         _digest(_without_paths(defining, folder)),
         _digest(_without_paths(reached, folder)),
-        (_digest(defining), _digest(reached)),
         {*filter(None, map(_file_of, walk.other_modules))},
         folder,
     )
