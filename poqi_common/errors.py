@@ -61,7 +61,9 @@ _EXTRAS = {
     "models": "httpx2>=2.19 joblib>=1.3 msgspec>=0.18 onnxruntime>=1.17 pillow>=10 tenacity>=8.3",
     "pictures": "resvg-py>=0.5",
     "runner": "safetensors>=0.4.3 scipy>=1.10 torch>=2.6 torchvision>=0.21",
+    "safetensors": "ml-dtypes>=0.4 safetensors>=0.6",
     "tables": "pyarrow>=14 python-calamine>=0.3",
+    "torch": "torch>=2.6",
 }
 """Extra -> its requirements; a test compares them with ``pyproject.toml``."""
 

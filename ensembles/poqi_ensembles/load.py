@@ -118,7 +118,8 @@ def read(
     elif paths and not request.schemas and (beside := root_of(paths) / SCHEMA_FILE).is_file():
         request = request._replace(schemas=schemas_of(beside))
     if paths and len(names := request.parts[0].classes) == 1 and not request.classes:
-        request = request._replace(classes=tuple(lines_in(root_of(paths) / names[0])))
+        classes = lines_in(root_of(paths) / names[0], request.parts[0].dialect.encoding)
+        request = request._replace(classes=tuple(classes))
     by_schema = (
         partial(_read_files, source, paths, request, progress)
         if paths

@@ -19,6 +19,7 @@ from poqi_cluster.network.signatures import has_signed
 from poqi_cluster.network.wire import hashed
 from poqi_cluster.storage.documents import FORMAT, check_format
 from poqi_common.file_kinds import MARK
+from poqi_common.utf8 import NotUtf8Error, decode_utf8
 from poqi_common.words import counted
 from poqi_core.version import __version__
 
@@ -173,7 +174,9 @@ def read_certificate(path: Path) -> object:
     """
     try:
         with trying_to("read", path):
-            document = json.loads(path.read_text(encoding="utf-8"))
+            document = json.loads(decode_utf8(path.read_bytes()))
+    except NotUtf8Error as error:
+        raise ClusterError(f"{path} is not a certificate: {error}") from None
     except (ValueError, RecursionError):
         raise ClusterError(f"{path} is not a certificate") from None
     try:

@@ -14,6 +14,7 @@ from poqi_checker.random_runs import RunSource
 from poqi_checker.shares import Shares
 from poqi_checker.system import ModelError, require_known
 from poqi_checker.verdict import Verdict
+from poqi_common.utf8 import decode_utf8
 from poqi_common.words import joined
 from poqi_core.runs.possible_events import DepartureError
 from poqi_custom.effort.asynchronous_turns import AsynchronousCheck
@@ -715,7 +716,7 @@ class Protocol(Runnable, Generic[Kind]):
                 match the protocol.
             OSError: the file cannot be read.
         """
-        trace = own_from_text(Path(path).read_text("utf-8"))
+        trace = own_from_text(decode_utf8(Path(path).read_bytes()))
         if trace is None or trace.violated is None:
             raise ValueError(f"{path} is not a counterexample for a custom protocol")
         run, name = trace.run, trace.violated

@@ -9,6 +9,7 @@ from poqi.evaluating.source import KINDS, AnswerSource, ModelsToAsk, list_names
 from poqi.options.common import whole_number_from
 from poqi_common.arguments import spell_flag
 from poqi_common.errors import CommandError
+from poqi_common.utf8 import UTF_8
 from poqi_ensembles.formats.csv import lines_in
 from poqi_ensembles.formats.table import NO_HEADER
 from poqi_ensembles.kinds.texts.statements import TEXT_TYPES
@@ -174,7 +175,7 @@ def _add_outputs_options(parser: argparse.ArgumentParser, *, has_data_set: bool)
         ),
         ("--sep", "MARK", "character between two cells"),
         ("--decimal", "MARK", "character before decimals"),
-        ("--encoding", "NAME", "encoding of text, such as cp1252"),
+        ("--encoding", "NAME", "encoding of text, such as cp1252 (default: utf-8)"),
     ):
         tables.add_argument(option, metavar=metavar, help=meaning)
 
@@ -265,7 +266,7 @@ def _read_classes(text: str | None, encoding: str | None) -> tuple[str, ...]:
         return ()
     with suppress(OSError):  # A list of names can exceed the maximum path length.
         if Path(text).is_file():
-            return tuple(lines_in(Path(text), encoding))
+            return tuple(lines_in(Path(text), encoding or UTF_8))
     names = names_in(text)
     if len(names) < 2:
         raise CommandError(

@@ -187,24 +187,23 @@ def _encode(text: str, encoding: str) -> bytes:
     return text.encode("latin1") if encoding == "latin1" else b""
 
 
-_KNOWN: Mapping[str, object] = {
-    "numpy._reconstruct": NumpyArray,
-    "numpy.ndarray": NumpyArray,
-    "numpy.recarray": NumpyArray,
-    "numpy.record": NumpyArray,
+STAND_INS: Mapping[str, object] = {
+    **{
+        f"numpy.{core}.multiarray.{name}": stand_in
+        for core in ("core", "_core")  # NumPy 2 has renamed the module.
+        for name, stand_in in (("_reconstruct", NumpyArray), ("scalar", _scalar))
+    },
+    **dict.fromkeys(("numpy.ndarray", "numpy.record"), NumpyArray),
+    **dict.fromkeys(("numpy.recarray", "numpy.rec.recarray"), NumpyArray),
     "numpy.dtype": _ArrayType,
-    "numpy.scalar": _scalar,
-    "_codecs.encode": _encode,
-    "collections.OrderedDict": OrderedDict,
 }
-"""Allowlist: name in a pickle -> harmless stand-in.  Keys omit the submodule, because NumPy has
-moved some functions between modules."""
+"""Name of a class or function of NumPy in a pickle -> harmless stand-in."""
+
+_KNOWN = {**STAND_INS, "_codecs.encode": _encode, "collections.OrderedDict": OrderedDict}
 
 
 class Unpickler(pickle.Unpickler):
     """Restricted unpickler that creates only arrays, strings and numbers."""
-
-    known: Mapping[str, object] = _KNOWN
 
     def load(self) -> object:
         """Read the next object.
@@ -224,7 +223,7 @@ class Unpickler(pickle.Unpickler):
         Raises:
             ForeignObjectError: the function or class is not allowed.
         """
-        found = self.known.get(f"{module.partition('.')[0]}.{name}")
+        found = _KNOWN.get(f"{module}.{name}")
         if found is None:
             raise ForeignObjectError(f"{module}.{name}")
         return found
@@ -267,7 +266,7 @@ def read_arrays(path: Path, *, mapped: bool = False) -> dict[str, AnyArray]:
     return found
 
 
-def begin_of_member(stream: IO[bytes], member: ZipInfo) -> int:
+def _begin_of_member(stream: IO[bytes], member: ZipInfo) -> int:
     """Return the byte offset of an uncompressed member's data in a zip file."""
     # The local file header stores the lengths of the name and the extra field at offset 26.
     stream.seek(member.header_offset + 26)
@@ -277,7 +276,7 @@ def begin_of_member(stream: IO[bytes], member: ZipInfo) -> int:
 def _mapped(path: Path, member: ZipInfo) -> AnyArray:
     """Memory-map an uncompressed array in an ``.npz`` file."""
     with path.open("rb") as stream:
-        stream.seek(begin_of_member(stream, member))
+        stream.seek(_begin_of_member(stream, member))
         shape, is_fortran, dtype = header_of(stream)
         order: Literal["F", "C"] = "F" if is_fortran else "C"
         if 0 in shape:

@@ -173,7 +173,7 @@ def _object(value: Json) -> dict[str, Json]:
     ("data", "complaint"),
     [
         (b"", "it is not valid JSON, or truncated"),
-        (b"\xff\xfe\x00", "is not a trace file: byte 0 is not UTF-8"),
+        (b"\xff\xfe\x00", "is not a trace file: it is not UTF-8 text"),
         (
             b'{"#meta": {"format": "ITF"',
             "it is not valid JSON, or truncated: Expecting ',' delimiter",

@@ -1,4 +1,4 @@
-"""Read text files, whose compression, encoding and separator are detected, and rows of cells."""
+"""Read text files, whose compression and separator are detected, and rows of cells."""
 
 import bz2
 import codecs
@@ -19,6 +19,7 @@ from zipfile import ZipFile
 
 import numpy as np
 
+from poqi_common.utf8 import START, UTF_8, check_start
 from poqi_common.words import counted, inflected
 from poqi_ensembles.formats.cells import (
     decimal_mark,
@@ -505,35 +506,37 @@ def _decompressed(file: io.BufferedReader, path: Path) -> IO[bytes]:
 def decoded(file: io.BufferedReader, path: Path, options: TableOptions) -> Iterator[TextIO]:
     """Open a file as text, decompressing it if necessary.
 
-    The encoding is UTF-8 or UTF-16, unless the user names another one.
-
     Raises:
-        DataError: the text is in another encoding.
+        DataError: the text is not in the encoding of the ``options``.
     """
-    encoding, data = options.encoding, _decompressed(file, path)
-    if encoding is None:
-        start = data.read(200)
-        halves = {"utf-16-be": start[::2], "utf-16-le": start[1::2]}
-        # In UTF-16, every second byte of a Latin letter is zero.
-        found = (name for name, half in halves.items() if 2 * half.count(0) > len(half))
-        marked = start.startswith((b"\xff\xfe", b"\xfe\xff"))
-        encoding = "utf-16" if marked else next(found, "utf-8-sig")
-        data.seek(0)
+    name, data = options.encoding or UTF_8, _decompressed(file, path)
     try:
-        # Five bytes have no letter in cp1252, but the advice below must work for every file.
-        errors = "backslashreplace" if codecs.lookup(encoding).name == "cp1252" else "strict"
+        encoding = "utf-8-sig" if codecs.lookup(name).name == UTF_8 else name
+        text = io.TextIOWrapper(data, encoding, newline="")
     except LookupError:
-        raise DataError(f"there is no encoding {encoding!r}; try utf-8 or cp1252") from None
+        raise DataError(f"there is no encoding {name!r}; try utf-8 or cp1252") from None
     try:
-        with io.TextIOWrapper(data, encoding, errors, newline="") as text:
+        with text:
+            check_start(text.read(START))
+            text.seek(0)
             yield text
-    except UnicodeDecodeError as error:
-        before = error.object[: error.start].rfind(b"\n") + 1
-        line = error.object[before:].split(b"\n", 1)[0].decode("cp1252", "replace").strip()[:60]
-        raise DataError(
-            f"{path} is not in {encoding.removesuffix('-sig').upper()}; save it as CSV UTF-8, or "
-            f"name its encoding: with {setting('encoding', 'cp1252')} a line reads {line!r}"
-        ) from None
+    except UnicodeError as error:
+        raise DataError(_not_in_encoding(path, options.encoding, error)) from None
+
+
+def _not_in_encoding(path: Path, encoding: str | None, error: UnicodeError) -> str:
+    """Say that a file has another encoding, and what to do."""
+    cause = str(error)
+    if isinstance(error, UnicodeDecodeError):
+        near = error.object[max(error.start - 20, 0) : error.end + 10]
+        cause = f"{error.reason} in {repr(bytes(near)).removeprefix('b')}"
+    told = f"{path} is not {(encoding or UTF_8).upper()} text: {cause}; save it as UTF-8"
+    if encoding is None:
+        return told
+    return (
+        f"{told}, or name its encoding, as in {setting('encoding', 'cp1252')}; others are "
+        "latin-1, utf-16, and utf-16-le if it has no byte order mark"
+    )
 
 
 def separator(lines: Sequence[str], decimal: str | None, path: Path) -> str:

@@ -284,7 +284,19 @@ def _of_scalars(name: str, objects: Sequence[object]) -> Column:
     if kinds <= {str, int, float, bool, type(None)}:
         return Column(name, Coded.of(objects).mapped(plain_value))
     cells = [plain_value(one) if is_scalar(one) else None for one in objects]
-    return Column(name, Coded.of(cells), problem=_problem(name, objects, cells))
+    problem = _problem(name, objects, cells) or describe_other_bytes(name, objects)
+    return Column(name, Coded.of(cells), problem=problem)
+
+
+def describe_other_bytes(name: str, cells: Iterable[object]) -> str:
+    """Describe the first cell with bytes that are not UTF-8; "" if there is none."""
+    for row, cell in enumerate(cells):
+        try:
+            if isinstance(cell, bytes):
+                cell.decode()
+        except UnicodeDecodeError:
+            return f"has bytes that are not UTF-8 {in_row(row, name)}; save them as text"
+    return ""
 
 
 def plain_value(cell: object) -> Hashable:
@@ -292,7 +304,7 @@ def plain_value(cell: object) -> Hashable:
     if isinstance(cell, np.generic) and cell.dtype.kind not in "mM":
         cell = cell.item()
     if isinstance(cell, bytes):
-        cell = cell.decode(errors="replace")
+        cell = cell.decode(errors="backslashreplace")  # Distinct bytes stay distinct.
     if isinstance(cell, str):
         return cleaned(cell) or None
     return cell if text_of(cell) else None

@@ -7,6 +7,7 @@ from typing import cast
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_ensembles.formats.nested import describe_other_bytes
 from poqi_ensembles.formats.row_count import count_rows
 from poqi_ensembles.formats.table import Column, Table, TableOptions
 from poqi_runner.arrays import AnyArray, check_size
@@ -50,13 +51,7 @@ def table_of_arrays(
     Arrays of the most frequent length become columns.  All others, such as the class names, are
     kept in :attr:`Table.other_arrays`.
     """
-    kept = {
-        name: cast("AnyArray", np.char.decode(cast("NDArray[np.bytes_]", one), errors="replace"))
-        if one.dtype.kind == "S"
-        else one
-        for name, one in arrays.items()
-        if np.ndim(one)
-    }
+    kept = {name: one for name, one in arrays.items() if np.ndim(one)}
     if len(kept) == 1:
         ((name, array),) = kept.items()
         if array.dtype.names:
@@ -64,6 +59,14 @@ def table_of_arrays(
             kept = {field: fields[field] for field in array.dtype.names}
         elif name == path.stem:
             kept = {"": array}
+    problems = {
+        name: describe_other_bytes(name, one.flat)
+        for name, one in kept.items()
+        if one.dtype.kind == "S"
+    }
+    for name in problems:
+        texts = np.char.decode(cast("NDArray[np.bytes_]", kept[name]), "utf-8", "backslashreplace")
+        kept[name] = cast("AnyArray", texts)
     # A 3-D array has the shape (models, samples, classes), so its length is on axis 1.
     lengths = {name: one.shape[max(one.ndim - 2, 0)] for name, one in kept.items()}
     nested = [name for name, one in kept.items() if one.ndim > 1]
@@ -71,7 +74,7 @@ def table_of_arrays(
     columns, other_arrays = [], {}
     for name, one in kept.items():
         if lengths[name] == usual:
-            columns.append(Column(name, one))
+            columns.append(Column(name, one, problem=problems.get(name, "")))
         else:
             other_arrays[name] = one
     return Table(path, tuple(columns), other_arrays)

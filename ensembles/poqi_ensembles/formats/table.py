@@ -161,9 +161,10 @@ class Table(NamedTuple):
 
 
 class TableOptions(NamedTuple):
-    """How a file is read.  An option that is None is inferred from the file.
+    """How a file is read.  Unless noted, an option that is None is inferred from the file.
 
     Attributes:
+        encoding: that of text; None for UTF-8 where the user cannot name another one.
         header: the index of the header row, not counting empty rows, or :data:`NO_HEADER`.
         quotes: False if quotation marks do not protect separators; those around cells are dropped.
         nrows: the number of leading samples that the user needs; None for all.

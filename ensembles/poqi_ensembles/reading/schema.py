@@ -17,6 +17,7 @@ from typing import NamedTuple, TypeAlias, TypedDict
 
 from poqi_common.arguments import spell_either
 from poqi_common.toml import toml_lines
+from poqi_common.utf8 import UTF_8, decode_utf8
 from poqi_ensembles.formats.coded import without_zero_decimals
 from poqi_ensembles.formats.table import NO_HEADER, TableOptions
 from poqi_ensembles.reading.names import is_usual_name
@@ -175,7 +176,7 @@ class Schema(NamedTuple):
         return TableOptions(
             self.sep,
             self.decimal,
-            self.encoding,
+            self.encoding or UTF_8,
             self.header,
             self.quotes is not False,
             keeps_texts=not self.role and (self.kind == "texts" or self.has_replies),
@@ -204,7 +205,7 @@ def schemas_of(given: GivenSchema, where: str = "the schema") -> tuple[Schema, .
     if isinstance(given, str | PathLike):
         path = Path(given)
         with naming_errors(path, "schema in TOML or JSON"):
-            text = path.read_text(encoding="utf-8-sig")
+            text = decode_utf8(path.read_bytes())
             try:
                 keys = json.loads(text) if text.lstrip().startswith("{") else tomllib.loads(text)
             except ValueError as error:

@@ -14,6 +14,7 @@ from msgspec import Struct, convert, json, to_builtins
 
 from poqi_cluster.errors import ClusterError
 from poqi_common.toml import toml_lines
+from poqi_common.utf8 import NotUtf8Error, decode_utf8
 from poqi_core.version import format_fields, why_unreadable
 
 FORMAT = 1
@@ -118,7 +119,7 @@ def read_text(path: Path) -> str:
         ClusterError: the file cannot be read.
     """
     try:
-        return path.read_text(encoding="utf-8").strip()
-    except (OSError, UnicodeDecodeError) as error:
-        reason = error.strerror if isinstance(error, OSError) else "it is not a text file"
+        return decode_utf8(path.read_bytes()).strip()
+    except (OSError, NotUtf8Error) as error:
+        reason = error.strerror if isinstance(error, OSError) else error
         raise ClusterError(f"cannot read {path}: {reason}") from None

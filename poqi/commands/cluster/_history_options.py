@@ -9,6 +9,7 @@ from pathlib import Path
 from poqi_cluster.history.reader import HistoryReader, NoHistoryError
 from poqi_common.errors import CommandError
 from poqi_common.progress import TaskProgress
+from poqi_common.utf8 import NotUtf8Error, decode_utf8
 
 CLUSTER_HELP = "folder of the cluster, of a node, or of an auditor (cluster.toml and token)"
 
@@ -48,13 +49,15 @@ def iso_time(time: float) -> str:
 
 
 def read_note(path: Path) -> str:
-    """Read a checkpoint or a receipt; a file that is not text gives one that is neither.
+    """Read a checkpoint or a receipt.
 
     Raises:
         CommandError: the file cannot be read.
     """
     try:
-        with path.open(encoding="utf-8", errors="replace") as file:
-            return file.read(1 << 20)
+        with path.open("rb") as file:
+            return decode_utf8(file.read(1 << 20)).replace("\r\n", "\n")
+    except NotUtf8Error as error:
+        raise CommandError(f"cannot read {path}: {error}") from None
     except OSError as error:
         raise CommandError(f"cannot read {path}: {error.strerror}") from None

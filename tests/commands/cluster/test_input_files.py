@@ -9,6 +9,7 @@ from PIL import Image
 
 from poqi.client import load_inputs
 from poqi.main import main
+from poqi_cluster.errors import ClusterError
 from poqi_cluster.inputs import as_sent, inputs_of, request_of
 from poqi_ensembles.models.images.pictures import with_pixels
 from tests.extensions.cluster.helpers.cluster_folders import create_cluster
@@ -126,9 +127,11 @@ def test_texts_and_records_are_what_a_program_would_ask_about(
     assert request_of(load_inputs(tmp_path / name)) == request_of(inputs)
 
 
-def test_a_text_in_utf_16_is_read(tmp_path: Path) -> None:
-    (tmp_path / "x.txt").write_text("schön", encoding="utf-16")
-    assert request_of(load_inputs(tmp_path / "x.txt")) == request_of(["schön"])
+@pytest.mark.parametrize("encoding", ["utf-16", "utf-16-le", "utf-16-be"])
+def test_a_text_in_utf_16_is_refused(encoding: str, tmp_path: Path) -> None:
+    (tmp_path / "x.txt").write_text("so good", encoding=encoding)
+    with pytest.raises(ClusterError, match=r"x.txt is not UTF-8 text.*; save it as UTF-8$"):
+        load_inputs(tmp_path / "x.txt")
 
 
 def transparent(folder: Path) -> Path:
@@ -186,7 +189,7 @@ def empty(folder: Path) -> Path:
         (of_a_good_camera, "too large; .* make it smaller"),
         (table, "neither an image .* nor a .npy, .txt, .json, .jsonl, .ndjson file"),
         (a_list_over_several_lines, "line 1 is not valid JSON.* belongs in a .json file"),
-        (in_an_unknown_encoding, "not UTF-8 text; save it as UTF-8"),
+        (in_an_unknown_encoding, "; save it as UTF-8"),
         (empty, "x.npy"),
         (lambda folder: empty(folder).rename(folder / "x.txt"), "it is empty"),
     ],

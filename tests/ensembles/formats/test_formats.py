@@ -62,10 +62,10 @@ def excel_in_german(folder: Path) -> None:
     LABELS[["label"]].to_csv(folder / "labels.csv", index=False, encoding="utf-8-sig")
 
 
-def excel_unicode_text(folder: Path) -> None:
+def tabs_and_decimal_commas(folder: Path) -> None:
     for node, frame in enumerate(FRAMES):
-        frame.to_csv(folder / f"m{node}.txt", index=False, sep="\t", decimal=",", encoding="utf-16")
-    LABELS[["label"]].to_csv(folder / "y.txt", index=False, sep="\t", encoding="utf-16")
+        frame.to_csv(folder / f"m{node}.txt", index=False, sep="\t", decimal=",")
+    LABELS[["label"]].to_csv(folder / "y.txt", index=False, sep="\t")
 
 
 def excel_workbooks(folder: Path) -> None:
@@ -134,7 +134,7 @@ def torch(folder: Path) -> None:
         text_as_objects,
         r,
         excel_in_german,
-        excel_unicode_text,
+        tabs_and_decimal_commas,
         excel_workbooks,
         parquet,
         lists_in_parquet,
@@ -155,6 +155,7 @@ def test_what_a_program_writes_is_read_right(write: Writer, tmp_path: Path) -> N
 
 def test_bfloat16_loses_digits_alone(tmp_path: Path) -> None:
     pytest.importorskip("safetensors")
+    pytest.importorskip("ml_dtypes")
     halves = (LOGITS[0].astype("<f4").view("<u4") >> 16).astype("<u2").tobytes()
     head = json.dumps({"m": {"dtype": "BF16", "shape": [12, 3], "data_offsets": [0, 72]}}).encode()
     (tmp_path / "m.safetensors").write_bytes(struct.pack("<Q", len(head)) + head + halves)
@@ -192,7 +193,7 @@ def test_no_file_runs_a_program(tmp_path: Path, capsys: pytest.CaptureFixture[st
 @pytest.mark.parametrize(
     ("text", "complaint", "told"),
     [
-        ("Kätzchen,dog\n0.2,0.8\n", "with encoding='cp1252' a line reads 'Kätzchen,dog'", "cp1252"),
+        ("Kätzchen,dog\n0.2,0.8\n", "not UTF-8 text.*encoding='cp1252'", "cp1252"),
         ("p\n0,931\n0,07\n0,2\n", "two numbers, or one", ","),
         ("a;b\n0,931;0.069\n", "the numbers 0,931 and 0.069", ""),
         ("a,b\n0.1,0.9\n0.3,0.7\n0.2,0.8\n0.6,2.4\n", "the sums of its columns", ""),

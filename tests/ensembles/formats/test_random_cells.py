@@ -66,7 +66,8 @@ def test_text_of_pandas(
     with TemporaryDirectory() as folder:
         path = Path(folder, "m.csv")
         frame.to_csv(path, decimal=decimal, **way)
-        (table,) = read_tables(path, TableOptions())
+        named = "utf-16" if way["encoding"] == "utf-16" else None
+        (table,) = read_tables(path, TableOptions(encoding=named))
     found = {column.name: column.cells for column in table.columns}
     assert [*found][way["index"] :] == names
     assert as_text(found[names[0]]) == texts

@@ -90,12 +90,12 @@ def test_votes_can_be_listed_in_a_cell_beside_their_models(tmp_path: Path) -> No
         poqi.agree(table.assign(by="ann"), answer="said", model="by", split=",")
 
 
-def test_the_advised_encoding_reads_any_bytes(tmp_path: Path) -> None:
+def test_an_advised_encoding_reads_any_bytes(tmp_path: Path) -> None:
     path = tmp_path / "a.csv"
     path.write_bytes(b"text,m1,m2,m3\nx\x81\xd9,cat,cat,dog\ny,dog,dog,dog\n")
-    with pytest.raises(ValueError, match="cp1252"):
+    with pytest.raises(ValueError, match="latin-1"):
         poqi.agree(path, answer="m{model}")
-    assert poqi.agree(path, answer="m{model}", encoding="cp1252").answers.tolist() == PETS[:2]
+    assert poqi.agree(path, answer="m{model}", encoding="latin-1").answers.tolist() == PETS[:2]
 
 
 @pytest.mark.slow

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import BinaryIO, NamedTuple, TypeVar
 
 from poqi_common.file_kinds import MARK
+from poqi_common.utf8 import NotUtf8Error, decode_utf8
 from poqi_common.words import first_of
 from poqi_core.config import Config
 from poqi_core.messages.prediction import Label
@@ -275,9 +276,9 @@ def _read(stream: BinaryIO, name: str, read_text: Callable[[str], AnyTrace]) -> 
             f"{name} is larger than {LARGEST_FILE // 2**20} MiB, the limit for a trace file"
         )
     try:
-        return read_text(data.decode("utf-8"))
-    except UnicodeDecodeError as error:
-        raise TraceError(f"{name} is not a trace file: byte {error.start} is not UTF-8") from None
+        return read_text(decode_utf8(data))
+    except NotUtf8Error as error:
+        raise TraceError(f"{name} is not a trace file: {error}") from None
     except _EditedTypesError as error:
         raise TraceError(f"{name} is {error}") from None
     except TraceError as error:

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import numpy as np
 
+from poqi_common.utf8 import decode_utf8
 from poqi_ensembles.kinds.boxes.detections import Detected
 from poqi_ensembles.kinds.boxes.tables import from_corners
 from poqi_ensembles.reading.label_match import LabelMatch
@@ -38,7 +39,8 @@ class TrueBoxes:
         self._path = path
         with naming_errors(path, "file of COCO annotations"), redirect_stdout(io.StringIO()):
             self._coco = COCO()
-            self._coco.dataset = content = {"info": {}, **json.loads(path.read_bytes())}
+            text = decode_utf8(path.read_bytes())
+            self._coco.dataset = content = {"info": {}, **json.loads(text)}
             # pycocotools takes a match with the id 0 for no match.
             content["annotations"] = [
                 {"area": box["bbox"][2] * box["bbox"][3], "iscrowd": 0, **box, "id": number}

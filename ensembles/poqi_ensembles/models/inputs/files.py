@@ -44,10 +44,7 @@ def naming_file(path: Path) -> Iterator[None]:
 def text_in(path: Path) -> str:
     """Read a text file, without the blanks at its end."""
     with path.open("rb") as file, decoded(file, path, TableOptions()) as stream:
-        try:
-            text = stream.read().replace("\r\n", "\n").replace("\r", "\n").rstrip()
-        except UnicodeDecodeError:  # No option names the encoding of inputs.
-            raise ValueError("it is not UTF-8 text; save it as UTF-8") from None
+        text = stream.read().replace("\r\n", "\n").replace("\r", "\n").rstrip()
     if not text:
         raise ValueError("it is empty")
     return text

@@ -1,6 +1,6 @@
 """Read a file of inputs with pandas, for estimators.
 
-PoQI's own reader decides which rows and columns there are, and finds separator and encoding.
+PoQI's own reader decides which rows and columns there are, and finds the separator.
 """
 
 from collections.abc import Hashable, Mapping, Sequence

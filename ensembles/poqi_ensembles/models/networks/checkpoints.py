@@ -3,16 +3,16 @@
 import re
 from collections import OrderedDict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import suppress
 from pathlib import Path
 from pickle import UnpicklingError
 from typing import TYPE_CHECKING, NamedTuple, TypeAlias, cast
 from zipfile import ZipFile, is_zipfile
 
 from poqi_common.words import listed
+from poqi_ensembles.formats.torch import load_safely
 from poqi_ensembles.models.model import ModelLoadError
 from poqi_ensembles.models.names import NO_PROGRAMS
-from poqi_runner.errors import naming_lack_of_memory
+from poqi_runner.errors import ForeignObjectError, naming_lack_of_memory
 
 if TYPE_CHECKING:
     import torch
@@ -139,26 +139,18 @@ def _load_safely(file: Path) -> object:
     Raises:
         ModelLoadError: the file has a program, or torch refuses it.
     """
-    import torch
-
     if is_zipfile(file):
         with ZipFile(file) as archive:
             parts = {Path(name).name for name in archive.namelist()}
         if parts & {"constants.pkl", "archive_format", "serialized_exported_program.json"}:
             raise ModelLoadError(f"{file} has a program, not only weights: {NO_PROGRAMS}")
     stand_ins = dict.fromkeys(_BESIDE_WEIGHTS, _Skipped) | dict.fromkeys(_DICTS, _plain_dict)
-    others: list[str] = []
-    with torch.serialization.safe_globals([(one, name) for name, one in stand_ins.items()]):
-        try:
-            return torch.load(file, map_location="cpu", weights_only=True)
-        except (MemoryError, PermissionError):
-            raise
-        except Exception as error:  # Its message would advise to run the code.
-            if isinstance(error, RuntimeError) and "can't allocate memory" in str(error):
-                raise MemoryError from error
-            with suppress(Exception):
-                others = sorted(torch.serialization.get_unsafe_globals_in_checkpoint(file))
-    what = f"has {listed(others)}" if others else "is damaged, or has other objects than weights"
+    try:
+        return load_safely(file, stand_ins)
+    except ForeignObjectError as error:
+        what = f"has {error}"
+    except UnpicklingError:
+        what = "is damaged, or has other objects than weights"
     raise ModelLoadError(f"{file} {what}, and loading these could run code; {_REMEDY}")
 
 
@@ -243,13 +235,11 @@ def without_wrappers(name: str) -> str:
 
 def spell_loading(file: Path, chosen: ChosenWeights) -> str:
     """Return the expression with which a user reads the weights that :func:`weights_in` chose."""
-    import torch
-
     if file.suffix == ".safetensors":
         return f"safetensors.torch.load_file({str(file)!r})"
     arguments = f"{str(file)!r}, 'cpu'"
     try:
-        torch.load(file, map_location="cpu", weights_only=True)
+        load_safely(file, {})
     except UnpicklingError:  # The file has settings or figures, for which PoQI has stand-ins.
         arguments += ", weights_only=False"
     return f"torch.load({arguments}){_spell_keys(chosen)}"

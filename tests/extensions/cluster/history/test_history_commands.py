@@ -274,6 +274,8 @@ def test_a_certificate_is_proved_to_be_in_the_history_offline(run):
         file.write_text(changed, "utf-8")
         assert reason in run(verify, 1)
     file.write_bytes(b"\xff")
+    assert "save it as UTF-8" in run(verify, 2)
+    file.write_text("hello")
     assert "is not a proof" in run(verify, 2)
 
 
