@@ -64,7 +64,7 @@ def _setting(
 
     Copies of folders fill the gaps, unless one of them has turned out to be outdated.
     """
-    running = {number: read(one) for number, one in operator.answering.items()}
+    running = {number: read(one) for number, one in operator.answering.items() if one.model}
     facts = running | {number: read(one) for number, one in operator.originals.items()}
     copies = {number: read(one) for number, one in operator.nodes().items()}
     is_outdated = any(facts.get(number, copy) != copy for number, copy in copies.items())

@@ -17,6 +17,9 @@ from poqi_cluster.config import read_node
 from poqi_cluster.models.worker import ModelProcess
 from poqi_cluster.node.loop import ClusterNode
 
+LAST_RELEASE = "10afb1c85"
+"""The commit from which a cluster must upgrade node by node."""
+
 
 class QuickModel(ModelProcess):
     async def start(self):

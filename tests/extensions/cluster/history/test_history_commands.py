@@ -346,7 +346,7 @@ def test_a_cluster_without_a_history_begins_one(tmp_path, capsys):
         lab, run = operators.lab, operators.run
         await save_answer(lab, tmp_path / "old.cert", 1)
         assert "--start begins one" in await run("audit", folder, status=2)
-        assert "upgrade node 3" in await run("history", folder, "--start", status=4)
+        assert "start node 3" in await run("history", folder, "--start", status=4)
         lab.start(3)
         await operators.open(3)
         await lab.connected()

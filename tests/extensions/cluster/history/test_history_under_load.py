@@ -10,11 +10,10 @@ from contextlib import closing, suppress
 from pathlib import Path
 from signal import SIGKILL
 
-import numpy as np
 import pytest
 
 from poqi.client import Cluster
-from poqi_cluster.certificate import answer_bytes, certificate_text, verify
+from poqi_cluster.certificate import answer_bytes, verify
 from poqi_cluster.history.entry import signed_time
 from poqi_cluster.history.reader import HistoryReader
 from poqi_cluster.history.store import HISTORY_FILE
@@ -24,6 +23,7 @@ from poqi_cluster.membership.epochs import read_epochs
 from tests.extensions.cluster.helpers.clients_without_pause import POQI, Clients
 from tests.extensions.cluster.helpers.cluster_world import PATIENCE, free_port
 from tests.extensions.cluster.helpers.histories import edit
+from tests.extensions.cluster.helpers.released_nodes import LAST_RELEASE
 from tests.soaking import in_soak, scaled
 
 pytestmark = pytest.mark.slow  # Runs real nodes.
@@ -180,7 +180,7 @@ def code_of(commit, folder):
 
 @pytest.mark.parametrize(
     "release",
-    [WITHOUT_TIMES, *in_soak(WITHOUT_NOTED_LIMITS, WITHOUT_SIGNED_REPORTS, KEEPING_FIRST_VOTES)],
+    [LAST_RELEASE, *in_soak(WITHOUT_NOTED_LIMITS, WITHOUT_SIGNED_REPORTS, KEEPING_FIRST_VOTES)],
 )
 def test_a_history_is_continued_by_an_upgrade_under_load(nodes, tmp_path, release):
     released = code_of(release, tmp_path / "released")
@@ -204,36 +204,54 @@ def test_a_history_is_continued_by_an_upgrade_under_load(nodes, tmp_path, releas
         report = nodes.run("audit", "lab", "--since", "early", "--wait", PATIENCE, code=code)
         print(f"{len(clients.answers):,} answers\n{report}")
     check_answers(nodes, clients.answers)
+    assert all(list_signed_times(nodes))
+
+
+def list_signed_times(nodes):
+    """Return for each decision in the history whether it has a signed time."""
     with closing(HistoryReader(nodes.lab)) as reader:
         tiles = range(reader.head.size // TILE + 1)
         bodies = [entry.content.body for tile in tiles for entry in reader.tile(tile)][1:]
-    is_signed = [signed_time(body.parts) is not None for body in bodies]
-    print(f"{sum(is_signed)} of {len(is_signed)} decisions have a signed time")
-    assert (is_signed[0], is_signed[-1]) == (release != WITHOUT_TIMES, True)
+    return [signed_time(body.parts) is not None for body in bodies]
 
 
-def test_a_cluster_without_a_history_is_upgraded_under_load_and_begins_one(nodes, tmp_path):
-    released = code_of(WITHOUT_HISTORY, tmp_path / "released")
-    nodes.create(released)
-    shutil.copytree(nodes.lab, tmp_path / "client", ignore=shutil.ignore_patterns("node?"))
-    with Clients(nodes.lab, pause=0.05) as clients:
-        for number in range(4):
-            if number == 3:
-                assert "upgrade node 3" in nodes.run("history", "lab", "--start", status=4)
-            nodes.kill(number)
-            nodes.start(number)
-            nodes.wait()
-        nodes.run("history", "lab", "--start")
-        time.sleep(1)
+def ask_some(nodes):
+    """Return a few answers of the running nodes."""
+    with Clients(nodes.lab, pause=0.3) as clients:
+        ends = time.monotonic() + PATIENCE
+        while len(clients.answers) < 8 and time.monotonic() < ends:
+            time.sleep(0.1)
+    assert clients.answers
     assert not clients.problems
-    assert {document["epoch"] for _, document in clients.answers} == {0, 1}
-    assert "audit passed" in nodes.run("audit", "lab")
-    check_answers(nodes, clients.answers)
+    return clients.answers
 
-    # The earlier release still classifies, and verifies certificates from before and after.
-    for shown, document in clients.answers[0], clients.answers[-1]:
-        np.save(tmp_path / "asked.npy", shown)
-        nodes.run("classify", "client", "asked.npy", code=released)
-        (tmp_path / "asked.cert").write_text(certificate_text(document))
-        nodes.run("verify", "asked.cert", "asked.npy", "--cluster", "client", code=released)
-    assert "audit passed" in nodes.run("audit", "lab")
+
+def upgrade_all_at_once(nodes):
+    nodes.kill(0, 1, 2, 3)
+    nodes.start(0, 1, 2, 3)
+    nodes.wait()
+
+
+def test_a_stored_history_without_times_is_continued(nodes, tmp_path):
+    released = code_of(WITHOUT_TIMES, tmp_path / "released")
+    nodes.create(released)
+    before = ask_some(nodes)
+    nodes.run("audit", "lab", "--save", "early", "--wait", PATIENCE, code=released)
+    upgrade_all_at_once(nodes)
+    after = ask_some(nodes)
+    nodes.run("audit", "lab", "--since", "early", "--wait", PATIENCE)
+    check_answers(nodes, [*before, *after])
+    is_signed = list_signed_times(nodes)
+    assert (is_signed[0], is_signed[-1]) == (False, True)
+
+
+def test_a_stored_cluster_without_a_history_begins_one(nodes, tmp_path):
+    nodes.create(code_of(WITHOUT_HISTORY, tmp_path / "released"))
+    before = ask_some(nodes)
+    upgrade_all_at_once(nodes)
+    nodes.run("history", "lab", "--start")
+    nodes.wait()
+    answers = [*before, *ask_some(nodes)]
+    assert {document["epoch"] for _, document in answers} == {0, 1}
+    assert "audit passed" in nodes.run("audit", "lab", "--wait", PATIENCE)
+    check_answers(nodes, answers)

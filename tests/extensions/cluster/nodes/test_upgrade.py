@@ -14,11 +14,11 @@ from poqi_cluster.config import read_cluster
 from poqi_cluster.network.wire import Greeting
 from poqi_cluster.storage.export import trace_of
 from tests.extensions.cluster.helpers.cluster_world import PATIENCE, free_port, inputs, run_lab
+from tests.extensions.cluster.helpers.released_nodes import LAST_RELEASE
 
 pytestmark = pytest.mark.slow  # Runs real nodes.
 
 ROOT = Path(__file__).parents[4]
-LAST_RELEASE = "10afb1c85"
 FOLDERS = ["checker", "ensembles", "extensions", "runner", "traces"]
 
 
