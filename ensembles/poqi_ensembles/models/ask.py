@@ -268,15 +268,10 @@ def _check(job: Job) -> None:
 
 def _with_named_columns(inputs: InputSet, needs: ColumnNeeds) -> InputSet:
     """Make the columns that models name a part of each input, if they stand beside the inputs."""
-
-    def with_prompted(view: InputSet, fitted: Sequence[str] = ()) -> InputSet:
-        names = view.lacks([*needs.prompted(view.columns), *fitted])
-        return replace(view, prompted=(*sorted({*names}),))
-
     is_table = isinstance(inputs.cells[0], dict | str) and inputs.lacks([*inputs.columns])
-    former = (replace(inputs, written=(), former=()), *inputs.former) if needs.prompts else ()
-    inputs = with_prompted(inputs, needs.fitted(inputs.columns) if is_table else ())
-    return replace(inputs, former=tuple(map(with_prompted, former)))
+    fitted = needs.fitted(inputs.columns) if is_table else ()
+    names = inputs.lacks([*needs.prompted(inputs.columns), *fitted])
+    return replace(inputs, prompted=(*sorted({*names}),))
 
 
 def _with_their_caches(named: Mapping[str, object], job: Job) -> dict[str, AnsweringModel]:

@@ -217,13 +217,6 @@ def test_labels_that_the_user_names_as_an_input_are_no_secret():
     assert read(table, truth="mood", used=["text", "mood"]).revealing == ()
 
 
-def test_the_readings_of_earlier_releases_are_kept_only_for_the_replies_to_prompts():
-    table = records(text=TEXTS, label_text=MOODS, label=[0, 1] * 3)
-    former = read(table, needs=ColumnNeeds(["{input}"])).former
-    assert [inputs.fields for inputs in former] == [("text", "label_text"), ("text",)]
-    assert read(table).former == ()
-
-
 def test_names_that_repeat_are_refused():
     with pytest.raises(DataError, match=r"^the table does not give each input a name of its own"):
         read(records(key="kk", text="ab"), sample="key")

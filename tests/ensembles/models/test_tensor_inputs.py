@@ -68,14 +68,8 @@ def test_an_input_of_a_whole_batch_is_hashed_by_that_batch_and_its_row(monkeypat
     assert_equal(inputs.arguments_of(5), ([-ROW, -2 * ROW],))
 
 
-def test_an_array_in_a_record_is_hashed_with_its_type_and_formerly_as_its_numbers():
+def test_an_array_in_a_record_is_hashed_with_its_type():
     small, large = (
         read_input_set([{"x": Tensor(ROW.astype(kind)), "size": 2}]) for kind in (np.int8, np.int64)
     )
     assert small.hashes != large.hashes
-    assert small.former_hashes() == large.former_hashes()
-
-
-def test_a_record_with_a_further_argument_has_kept_its_hash():
-    inputs = read_input_set([({"x": Tensor(ROW), "size": 2}, Tensor([1, 1]), 0)])
-    assert inputs.former_hashes() == inputs.hashes

@@ -100,16 +100,13 @@ class CalledModel(AnsweringModel):
         """Return the columns that the model takes.  It is loaded if nothing else tells them."""
         if self._features is None:
             saved = self._file.about.get("features")
-            # A stored note may not say whether the model is an estimator.
-            if isinstance(saved, dict) and "is_estimator" in saved:
-                names, width = cast("list[str]", saved["names"]), cast("int", saved["width"])
-                # A stored note may lack the parameters of a network.
-                parameters = saved.get("parameters", None if self._is_network() else [])
+            if isinstance(saved, dict) and saved.keys() == {*Features._fields}:
+                names, parameters = cast("list[str]", saved["names"]), saved["parameters"]
                 self._features = Features(
                     tuple(names),
-                    width,
+                    cast("int", saved["width"]),
                     bool(saved["is_estimator"]),
-                    bool(saved.get("reads_texts", True)),
+                    bool(saved["reads_texts"]),
                     tuple(map(str, parameters)) if isinstance(parameters, list) else None,
                 )
             else:
@@ -171,7 +168,7 @@ class CalledModel(AnsweringModel):
     def _recall_parts(self) -> list[str] | None:
         """Return the parts that the model gets of such items; None if the note does not say."""
         noted = self._file.about.get(_PARTS)
-        if isinstance(noted, dict) and noted.get("have") == self._list_parts():
+        if isinstance(noted, dict) and _TAKES_MORE in noted and noted["have"] == self._list_parts():
             return cast("list[str]", noted["gets"])
         return None
 
@@ -195,7 +192,7 @@ class CalledModel(AnsweringModel):
         inputs = self._pending.inputs
         if (parts := self._recall_parts()) is not None:
             noted = cast("Note", self._file.about[_PARTS])
-            takes_more = bool(noted.get(_TAKES_MORE, self._is_network()))
+            takes_more = bool(noted[_TAKES_MORE])
             yield from warn_of_left_out(inputs, parts, takes_more=takes_more)
         own_steps = ModelAddress.of(self._given).options if isinstance(self._given, str) else {}
         is_raw = inputs.has_tensors and "images:" not in str(self._file.about.get("preparation"))
@@ -204,33 +201,14 @@ class CalledModel(AnsweringModel):
                 yield from warn_of_byte_images(inputs)
 
     def _keys_for(self, inputs: InputSet) -> Sequence[bytes]:
-        """Return the key of each input, and move answers there that have a key of an older form."""
-        keys, answers = self._keys(inputs, is_former=False), self._file.answers
-        # The former hashes of records are slow, so a run that resumes does without them.
-        is_new = answers.keys().isdisjoint(keys)
-        if answers and (is_new or (inputs.frame is not None and not answers.keys() >= {*keys})):
-            for key, former in zip(keys, self._keys(inputs, is_former=True), strict=True):
-                if key not in answers and former in answers:
-                    answers[key] = answers.pop(former)
-        if answers and answers.keys().isdisjoint(keys):
-            if not answers.keys().isdisjoint(inputs.hashes):
-                self._file.change = "an earlier release may have changed its cells"
-        return keys
-
-    def _keys(self, inputs: InputSet, *, is_former: bool) -> Sequence[bytes]:
-        """Return the hashes of the inputs, or of what an estimator gets from a table.
-
-        A cache of a release up to 0.7 has answers to changed cells, under the inputs' hashes.
-        """
-        keys = hashes = inputs.former_hashes() if is_former else inputs.hashes
+        """Return the hashes of the inputs, or of what an estimator gets from a table."""
+        keys = hashes = inputs.hashes
         if inputs.frame is not None and self.features().is_estimator:
             names, are_records = self.features().names, isinstance(inputs.given, list)
             fields, as_written = inputs.fields or (), self.features().reads_texts or are_records
             # With further columns, a change in one of these would cost the cached answers.
             same = keys if {*(names or fields)} == {*fields} else ()
-            keys = inputs.frame.keys(
-                names or fields, same, as_written=as_written, is_former=is_former
-            )[: len(inputs)]
+            keys = inputs.frame.keys(names or fields, same, as_written=as_written)[: len(inputs)]
             if are_records and not names:  # A frame hides which fields a record lacks.
                 keys = hashes_of(map(bytes.__add__, keys, hashes))
         elif isinstance(inputs.cells[0], list | tuple | dict) and self.features().is_estimator:
@@ -256,7 +234,7 @@ class CalledModel(AnsweringModel):
             if doubt := self._why_unvouched():
                 return doubt
         if self._weights and "weights" in about and can_use_unseen_files(read.files):
-            noted = about["weights"] if isinstance(about["weights"], list) else [about["weights"]]
+            noted = cast("list[str]", about["weights"])
             if not any(one in noted for one in self._weights.digests(read.files)):
                 return "the files of weights below its folder may have changed"
         return ""

@@ -54,12 +54,9 @@ _LAUNCHERS = (
 """Code that starts programs for its caller."""
 
 _CALLING_CODE = re.compile(
-    r"\b(poqi_(ensembles|runner)[/\\]models[/\\].+|poqi_cluster[/\\]language_model)\.py$"
+    r"\b(poqi_ensembles[/\\]models[/\\].+|poqi_cluster[/\\]language_model)\.py$"
 )
-"""Pattern for PoQI's own code that calls models.  A model can import it, but is not made of it.
-
-Stored notes can name the former place of that code, ``poqi_runner``.
-"""
+"""Pattern for PoQI's own code that calls models.  A model can import it, but is not made of it."""
 
 
 class Reads:
@@ -204,7 +201,7 @@ def _is_same(path: Path, stamp: Json) -> bool:
     status = _status(path)
     if not status or not isinstance(stamp, list):
         return _stamp(path, status) == stamp
-    if status[: len(stamp)] == stamp[:3]:  # A stamp may have only the first two numbers.
+    if status == stamp[:3]:
         return True
     with suppress(OSError):
         return bool(stamp[3:]) and status[0] == stamp[0] and digest(path) == stamp[3]

@@ -38,23 +38,15 @@ def inputs_of_records(
         classes = [*columns.classes, *{*columns.labels}]
         leaks = leaks_among(candidates, known, truth or "", classes, columns.needs)
         used = [one for one in free if one not in leaks.withheld]
-
-    def with_inputs_in(used: list[str]) -> InputSet:
-        found = _inputs_in(records, used, pictures, path)
-        beside = [one for one in fields if one not in used and one not in pictures]
-        cells = {one: [*cells_of_field(records, one)] for one in beside}
-        return replace(found, columns={**found.columns, **cells})
-
-    found, former = with_inputs_in(used), []
-    if leaks.suspected and columns.needs.prompts:
-        # Caches of release 0.5 are for all columns, and those of 0.6 for the unsuspected ones.
-        former = [free, [one for one in free if one not in leaks.suspected]]
+    found = _inputs_in(records, used, pictures, path)
+    beside = [one for one in fields if one not in used and one not in pictures]
     return replace(
         found,
         names=distinct_names(texts_of_field(records, sample), path or "the table")
         if sample
         else found.names,
         truth=labels,
+        columns={**found.columns, **{one: [*cells_of_field(records, one)] for one in beside}},
         truth_file=str(path) if path else None,
         truth_column=truth or "",
         meaning=_meaning_of_fields(used, truth, sample),
@@ -62,7 +54,6 @@ def inputs_of_records(
         are_named=bool(columns.used),
         warnings=(*leaks.warnings, *_warnings_about_gaps(found)),
         record_keys=RecordKeys(used, truth, sample, leaks.withheld),
-        former=tuple(map(with_inputs_in, former)),
     )
 
 

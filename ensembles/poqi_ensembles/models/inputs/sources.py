@@ -130,10 +130,6 @@ def _joined(parts: Mapping[Path, InputSet]) -> InputSet:
         are_named=all(one.are_named for one in sets),
         warnings=(*dict.fromkeys(warning for one in sets for warning in one.warnings),),
         written=[row for one in sets for row in one.written or [{}] * len(one)],
-        former=tuple(
-            _joined(dict(zip(parts, each, strict=True)))
-            for each in zip(*(one.former for one in sets), strict=False)
-        ),
         frame=_joined_frame([one.frame for one in sets]),
         fields=sets[0].fields,
         truth_column=sets[0].truth_column if len({one.truth_column for one in sets}) == 1 else "",

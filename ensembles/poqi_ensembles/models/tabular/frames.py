@@ -65,12 +65,11 @@ class InputFrame:
         return replace(self, read=read, written=lambda: written, numbers=numbers)
 
     def keys(
-        self, names: Sequence[str], hashes: Sequence[bytes], *, as_written: bool, is_former: bool
+        self, names: Sequence[str], hashes: Sequence[bytes], *, as_written: bool
     ) -> list[bytes]:
         """Return for each row a hash of all that a model gets from these columns.
 
         ``hashes`` are those of PoQI's own reading of the same cells; empty if there are none.
-        ``is_former`` gives the hashes of releases 0.8 and 0.9, which differ for nullable numbers.
         """
         labels = [label for label in map(self.label_of, names) if label is not None]
         columns = [self.read[label] for label in labels]
@@ -85,8 +84,7 @@ class InputFrame:
             # Both readings have the same numbers, so only the types are still to be added.
             own = np.frombuffer(b"".join(hashes), np.uint8).reshape(len(hashes), -1)
             return [*(own ^ np.frombuffer(start, np.uint8)).view(f"V{len(start)}").ravel().tolist()]
-        parts = (_bytes_in(column, is_former=is_former) for column in columns)
-        return hashes_of(side_by_side([repeated(start, len(self)), *parts]))
+        return hashes_of(side_by_side([repeated(start, len(self)), *map(_bytes_in, columns)]))
 
 
 def _categories_of(column: Series) -> object:
@@ -94,12 +92,12 @@ def _categories_of(column: Series) -> object:
     return (column.cat.categories.tolist(), column.cat.ordered) if is_categorical else None
 
 
-def _bytes_in(column: Series, *, is_former: bool) -> AnyArray | list[bytes]:
+def _bytes_in(column: Series) -> AnyArray | list[bytes]:
     if isinstance(column.dtype, np.dtype) and not column.dtype.hasobject:
         return np.ascontiguousarray(column).view(f"V{column.dtype.itemsize}")
     dtype = getattr(column.dtype, "numpy_dtype", None)
     # Such as Int64, or the numbers of Arrow
-    if dtype is not None and dtype.kind in "biuf" and not is_former:
+    if dtype is not None and dtype.kind in "biuf":
         pairs = np.empty(len(column), [("value", dtype), ("is_missing", bool)])
         pairs["value"] = column.to_numpy(dtype, na_value=dtype.type(0))
         pairs["is_missing"] = column.isna().to_numpy()
