@@ -20,8 +20,7 @@ from poqi.certifying.certification import (
 from poqi.certifying.harm import Flags, Harm, Liars
 from poqi.certifying.whole_run import AttackedSequence, WholeRun
 from poqi.evaluating.inputs import load_labelled_answers
-from poqi.evaluating.node_order import warnings_about_order
-from poqi.evaluating.requests import CertifyRequest, WitnessRequest
+from poqi.evaluating.requests import CertifyRequest
 from poqi.evaluating.voters import Voters
 from poqi_checker.instance import QuestionError
 from poqi_common.arguments import spell_argument
@@ -31,7 +30,6 @@ from poqi_common.resources import cores
 from poqi_core import Config
 from poqi_core.readings import profile_named
 from poqi_ensembles.kinds.outputs import LoadedAnswers
-from poqi_ensembles.models.cache.order import are_positional
 from poqi_ensembles.protocol_names import name_profile
 from poqi_ensembles.reading.models import faulty_numbers
 
@@ -149,11 +147,6 @@ def load_scenario(
     reading, warnings = load_labelled_answers(request.source)
     outputs = reading.labelled_scores()
     liars = choose_liars(request, Voters.of(reading))
-    # The published protocol is attacked in a run over all samples.
-    is_published = request.profile in (None, "paper") and request.rule is None
-    is_simulated = is_published or isinstance(request, WitnessRequest)
-    if is_simulated or are_positional(request.faulty_nodes or ()):
-        warnings += warnings_about_order(request.source, reading)
     for warning in warnings:
         warn(warning)
     return reading, AttackScenario(outputs, request.faults, liars, request.workers or cores())

@@ -7,7 +7,6 @@ from typing import cast
 from poqi.evaluating.converted_scores import convert_scores
 from poqi.evaluating.crashed_nodes import withhold_votes
 from poqi.evaluating.inputs import load_answers
-from poqi.evaluating.node_order import depends_on_order, warnings_about_order
 from poqi.evaluating.report import list_bundled_classes, name_bundled_classes
 from poqi.evaluating.requests import EvaluateRequest
 from poqi.evaluating.rules import build_rules, hide_known_labels
@@ -124,9 +123,6 @@ def load_evaluator(request: EvaluateRequest, warn: Callable[[str], object]) -> E
         reading = withhold_votes(reading, rules)
     except (DataError, ConfigError) as error:
         raise CommandError(str(error)) from None
-    if depends_on_order(request, reading, rules):
-        for warning in warnings_about_order(request.source, reading):
-            reading = reading.with_warning(warning)
     for warning in reading.answers.warnings:
         warn(warning)
     return Evaluator(request, hide_known_labels(reading, rules), rules)

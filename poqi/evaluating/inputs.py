@@ -11,6 +11,7 @@ from poqi_common.terminal import fitted, join_paragraphs, printable
 from poqi_ensembles.guessing.guess import understood
 from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_ensembles.load import read
+from poqi_ensembles.models.answers.tables import OTHER_INPUTS
 from poqi_runner.errors import DataError
 from poqi_runner.paper.outputs import SHIPPED, shipped_outputs
 
@@ -46,7 +47,9 @@ def load_answers(
     if inputs is not None:
         request = request._replace(hashes=lambda: dict(zip(inputs, inputs.hashes, strict=True)))
     with StepProgress(None, "files read") as progress:
-        reading = replace(read(paths, request, progress.of), previews=inputs)
+        reading = read(paths, request, progress.of)
+    if OTHER_INPUTS not in reading.answers.warnings:
+        reading = replace(reading, previews=inputs)
     # The bundled outputs have their own true labels, in which nothing can be mismatched.
     return reading.with_label_match(None) if source.is_bundled and source.truth is None else reading
 

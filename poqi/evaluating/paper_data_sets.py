@@ -5,7 +5,6 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from poqi.evaluating.inputs import load_labelled_answers
-from poqi.evaluating.node_order import warnings_about_order
 from poqi.evaluating.source import AnswerSource
 from poqi_common.errors import CommandError
 from poqi_core.protocols.rules import most_faults
@@ -66,7 +65,6 @@ def _read(source: AnswerSource, data_set: str) -> TableSource:
     if len(paths) == 1 and describe_file(paths[0])[0] and source == plain:
         return TableSource(source_of(paths[0], source.samples), source)
     reading, warnings = load_labelled_answers(source)
-    warnings += warnings_about_order(source, reading)
     outputs = reading.labelled_scores()
     if outputs.is_crowd:
         raise CommandError(

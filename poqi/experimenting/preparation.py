@@ -1,11 +1,10 @@
 """The way from an experiment's request to its runs: the answers, f, the liars and the warnings."""
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from itertools import filterfalse
 
 from poqi.evaluating.inputs import load_labelled_answers
-from poqi.evaluating.node_order import warnings_about_order
 from poqi.evaluating.voters import Voters
 from poqi.evaluating.votes import warnings_about_long_simulation, warnings_about_missing_votes
 from poqi.experimenting.other_core import run_on_unchanged_rules
@@ -24,7 +23,7 @@ from poqi_ensembles.experiments.caveats import (
     warn_of_memory,
     warn_of_repeated_samples,
 )
-from poqi_ensembles.experiments.design import Design, as_list, placements_of
+from poqi_ensembles.experiments.design import Design, placements_of
 from poqi_ensembles.experiments.methods import (
     Ensemble,
     build_ensemble,
@@ -34,7 +33,6 @@ from poqi_ensembles.experiments.methods import (
 from poqi_ensembles.experiments.result import Experiment
 from poqi_ensembles.experiments.schedule import draw_lies
 from poqi_ensembles.kinds.outputs import LoadedAnswers
-from poqi_ensembles.models.cache.order import are_positional
 from poqi_runner.voting.rules import Rules
 
 
@@ -55,7 +53,6 @@ def conduct_experiment(
     ensemble = build_ensemble(reading.labelled_scores(), request.faults)
     ensemble = replace(ensemble, simulate=request.simulate or request.costs, costs=request.costs)
     outputs = ensemble.outputs
-    liars = range(ensemble.faults + 1) if request.liars is None else request.liars
     design = design._replace(placements=place_liars(request, Voters.of(reading)))
     most_liars = max(design.placements, key=len)
     for protocol in filter(None, map(find_protocol, design.methods)):
@@ -65,8 +62,6 @@ def conduct_experiment(
             reading, protocol.readings, "use the method hardened"
         )
         warnings += protocol.make_rules(ensemble, most_liars).warnings(outputs.nodes)
-    if _depends_on_order(ensemble, design, liars):
-        warnings += warnings_about_order(request.source, reading)
     warnings += warn_of_repeated_samples(reading)
     warnings += warn_of_design(ensemble, design)
     warnings += _warn_of_time(reading, ensemble, design)
@@ -121,16 +116,6 @@ def _run_on_each_core(
             ensemble, others, *settings, named=request.unchanged, scratch=scratch
         )
         return [unchanged, run_methods(ensemble, yours, *settings)]
-
-
-def _depends_on_order(ensemble: Ensemble, design: Design, liars: Iterable[object]) -> bool:
-    """Return whether messages are simulated, or a choice of liars goes by their positions."""
-    # A number of liars means the last models.
-    if any(are_positional(as_list(one)) if isinstance(one, Iterable) else one for one in liars):
-        return True
-    protocols = filter(None, map(find_protocol, design.methods))
-    most_liars = max(design.placements, key=len)
-    return not all(protocol.is_counted(ensemble, most_liars) for protocol in protocols)
 
 
 def place_liars(request: ExperimentRequest, voters: Voters) -> list[tuple[int, ...]]:

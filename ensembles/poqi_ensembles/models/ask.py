@@ -30,6 +30,7 @@ from poqi_ensembles.models.cache.weights import WeightFiles, folder_of
 from poqi_ensembles.models.functions import FreshImport, file_of
 from poqi_ensembles.models.images.preparation import Preparation
 from poqi_ensembles.models.inputs.input_set import InputSet
+from poqi_ensembles.models.inputs.leaks import describe_leak
 from poqi_ensembles.models.inputs.needs import ColumnNeeds
 from poqi_ensembles.models.inputs.prompts import (
     filled,
@@ -57,6 +58,7 @@ from poqi_ensembles.models.names import (
 )
 from poqi_ensembles.models.options import unused_prompts
 from poqi_ensembles.models.result import AskedModels
+from poqi_ensembles.reading.doubts import Doubt, Topic, stop_at_doubts
 from poqi_runner.errors import DataError, setting
 
 GivenModels: TypeAlias = Iterable[object] | Mapping[str, object]
@@ -133,7 +135,7 @@ def ask(
 
     Raises:
         ValueError: a model cannot work, the inputs cannot be read, or their true labels fit no
-            class.
+            class, or would reach a model.
 
     Example:
         >>> import poqi, tempfile
@@ -192,6 +194,8 @@ def ask_in_turn(
     others = [partial(features_of, name) for name in named if name not in prompts]
     needs = ColumnNeeds([*prompts.values()], others)
     inputs = _with_named_columns(read(needs), needs)
+    warnings = [*_warnings_about_inputs(inputs, needs, job), *unused_prompts(named, job.options)]
+    stop_at_doubts(warnings)
     with TaskProgress("reading the inputs"):
         _ = inputs.hashes
     # A mistake in the last model must not show only after the first ones have run.
@@ -201,7 +205,6 @@ def ask_in_turn(
             waiting[name].take(inputs)
         outlooks = {name: model.outlook() for name, model in waiting.items()}
         classes = _checked_classes(outlooks, inputs, job)
-    warnings = [*_warnings_about_inputs(inputs, needs, job), *unused_prompts(named, job.options)]
     first_prompts = _first_prompts(prompts, inputs, job.options)
     systems = {name: system for name, system in systems.items() if system}
     kinds = {name: outlook.kind for name, outlook in outlooks.items()}
@@ -321,19 +324,22 @@ def _first_prompts(
 def _warnings_about_inputs(inputs: InputSet, needs: ColumnNeeds, job: Job) -> list[str]:
     """Say by which ways the true labels might reach a model, and which of them are closed."""
     warnings = [*inputs.warnings]
-    seen = [name for name in inputs.prompted if name in inputs.revealing]
-    if named := needs.prompted(seen):
-        warnings.append(f"the prompt names {listed(named)}, so the models see the true labels")
-    if fitted := [name for name in seen if name not in named]:
-        warnings.append(f"a model was fitted on {listed(fitted)}, and so sees the true labels")
+    has_truth = bool(inputs.truth or job.labels)
+    if seen := [name for name in inputs.prompted if name in inputs.revealing]:
+        way = "the prompt names" if (named := needs.prompted(seen)) else "a model was fitted on"
+        cause = describe_leak(f"{way} {listed(named or seen)}")
+        warnings.append(Doubt(cause, topic=Topic.ANSWERS) if has_truth else cause)
     first = inputs.cells[0]
     is_sent_whole = any(map(has_whole_input, needs.prompts))
-    is_settled = inputs.truth or job.labels or inputs.revealing or inputs.are_named
+    is_settled = has_truth or inputs.revealing or inputs.are_named
     if is_sent_whole and isinstance(first, dict) and "input" not in first and not is_settled:
-        warnings.append(
+        cause = (
             f"{{input}} has the columns {listed([*map(str, first)])}; if one has the true labels, "
-            f"name it with {setting('label_col')}, or else name the columns in the prompt"
+            f"name it with {setting('label_col')}, or else name the columns in the prompt or with "
+            f"{setting('usecols')}"
         )
+        # With the classes, it is known that no column has their names.
+        warnings.append(cause if job.options.classes else Doubt(cause, topic=Topic.ANSWERS))
     return warnings
 
 

@@ -19,6 +19,7 @@ from poqi_ensembles.kinds.texts.options import match_option
 from poqi_ensembles.models.tabular.rows import (
     TableRow as TableRow,  # Stored results look for it here.
 )
+from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError
 from poqi_runner.provenance import Note
 
@@ -133,6 +134,7 @@ class LoadedModel:
         prepare_image: for a network, prepares one image as ``function`` does.
         has_own_steps: True if the user has said how the model gets its images.
         lacks_steps: True for a network if neither the user nor its weights say that.
+        doubt_about: says why a network's steps may not fit some images; "" if they do.
         on_own_pixels: takes the place of ``function`` for the user's own tensors of pixels.
         with_colours: makes a call that prepares images, in the colours that the network takes.
     """
@@ -153,6 +155,7 @@ class LoadedModel:
     prepare_image: Callable[[object], object] | None = None
     has_own_steps: bool = False
     lacks_steps: bool = False
+    doubt_about: Callable[[Iterable[AnyArray]], str] = lambda images: ""
     on_own_pixels: Callable[[InputBatch], object] | None = None
     with_colours: Callable[[Callable[[], object]], object] = call
 

@@ -77,6 +77,15 @@ def doubts_among(warnings: Iterable[str], *topics: Topic) -> list[Doubt]:
     return [one for one in warnings if isinstance(one, Doubt) and one.topic in topics]
 
 
+def stop_at_doubts(warnings: Iterable[str]) -> None:
+    """Check the warnings about the inputs of models, for which there is no schema.
+
+    Raises:
+        DataError: one is a doubt.
+    """
+    without_doubts([*warnings], Schema(), "")
+
+
 def without_doubts(warnings: Sequence[str], schema: Schema, guess: str) -> tuple[str, ...]:
     """Return the warnings that may stand beside a figure; ``guess`` shows what was guessed.
 

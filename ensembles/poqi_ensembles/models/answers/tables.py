@@ -21,6 +21,7 @@ from poqi_ensembles.kinds.texts.options import match_option
 from poqi_ensembles.models.answers.folders import classes_of_folders
 from poqi_ensembles.models.answers.labels import Arrays, are_two_classes, fitted_classes
 from poqi_ensembles.models.cache.authors import authors_in
+from poqi_ensembles.models.cache.order import in_last_order
 from poqi_ensembles.models.cache.outputs import UNANSWERED, about_in, hashes_in, note_in, unpacked
 from poqi_ensembles.models.inputs.input_set import InputSet
 from poqi_ensembles.models.load import kind_of_digest
@@ -41,6 +42,11 @@ _ARRAYS = {*_OF_ROWS, "classes", "hashes", "replies"}
 
 _ROLES = {"scores": "scores", "answers": "answer", "numbers": "number", "multilabel": "tags"}
 """Name of an array, or kind of answers -> its key in a schema."""
+
+OTHER_INPUTS = (
+    "no file answers exactly these inputs, so a page does not show them; if the models got only "
+    "some of their columns, repeat the command that ran the models"
+)
 
 _DIGITS = 12
 """Number of digits of a digest that a report shows."""
@@ -114,6 +120,9 @@ def described(
             saved[name] = _Saved(table, unpacked(arrays), _note_of(table.path, held.get(name)))
     if not saved:
         return request, {}
+    if files.in_folder:
+        files.models = in_last_order(files)
+        saved = {name: saved[name] for name in files.models if name in saved}
     versions = {name: _version_of(own) for name, own in saved.items()}
     files.authors = {name: own.authors for name, own in saved.items()}
     files.estimators = {name for name, own in saved.items() if fitted_classes(own.all_about)}
@@ -249,10 +258,7 @@ def _match_inputs(
     counts = Counter((sample, content) for own in rows.values() for sample, content, _ in own)
     inputs = {**request.hashes()} if request.hashes else {}
     if inputs and {*inputs.values()}.isdisjoint(content for _, content in counts):
-        warnings.append(
-            "no file answers exactly these inputs; unless the models got only some of their "
-            "columns, a page shows other inputs than those that were answered"
-        )
+        warnings.append(OTHER_INPUTS)
         inputs = {}
 
     def support(name: str) -> float:

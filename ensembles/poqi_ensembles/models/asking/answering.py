@@ -22,6 +22,7 @@ from poqi_ensembles.models.functions import FreshImport
 from poqi_ensembles.models.inputs.input_set import InputSet
 from poqi_ensembles.models.model import Features, ModelLoadError, RunOptions, UnansweredError
 from poqi_ensembles.models.options import unused_options
+from poqi_ensembles.reading.doubts import stop_at_doubts
 from poqi_runner.arrays import AnyArray
 
 _SAVE_SECONDS, _SAVE_SHARE = 2.0, 0.02
@@ -92,6 +93,7 @@ class AnsweringModel(ABC):
 
     def outlook(self) -> Outlook:
         """Check the model if it must be asked, and say what it will answer."""
+        stop_at_doubts(self._warn_of_inputs())
         if self._must_be_asked():
             inputs, job = self._pending.inputs, self._job
             known = outlook_of(self._name, self._given, inputs, job.options, job.paper_steps)
@@ -192,7 +194,7 @@ class AnsweringModel(ABC):
             )
         saved = cast("list[str]", self._file.about.get("warnings", []))
         warnings += [f"{name}: {warning}" for warning in saved]
-        warnings += (f"{name} {warning}" for warning in self._warn_of_inputs())
+        warnings += self._warn_of_inputs()
         warnings += unused_options(name, self._given, self._job.options, preparation, inputs)
         return warnings
 
@@ -200,7 +202,7 @@ class AnsweringModel(ABC):
         """Yield in what the model has got its inputs otherwise than the user may think."""
         inputs = self._pending.inputs
         yield from warn_of_left_out(
-            inputs, [part.text for part in list_usual_parts(inputs, Features())]
+            self._name, inputs, [part.text for part in list_usual_parts(inputs, Features())]
         )
 
     def _why_abstaining(self, position: int) -> str:

@@ -6,6 +6,7 @@ serve only to finish the run that has begun them.
 
 import hashlib
 import json
+import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import nullcontext
 from functools import cached_property
@@ -41,8 +42,9 @@ from poqi_ensembles.models.names import ModelAddress, form_of
 from poqi_ensembles.models.networks.forward import ForwardSignature
 from poqi_ensembles.models.networks.onnx import companions_of
 from poqi_ensembles.models.tabular.rows import hashes_of
+from poqi_ensembles.reading.doubts import stop_at_doubts
 from poqi_runner.arrays import AnyArray
-from poqi_runner.errors import setting
+from poqi_runner.errors import DataError, setting
 from poqi_runner.provenance import Json, Note
 
 _USERS_FORMS = (None, "function")
@@ -53,6 +55,9 @@ _RAW_PIXELS = "raw_pixels"
 
 _DOUBT = "doubt"
 """Key in the note for why nothing vouches for the model, or ""; releases up to 0.22 lack it."""
+
+_MISREAD = re.compile("leaves out|as pandas reads it|they count as missing")
+"""Pattern for the warnings beside which releases up to 0.22 have saved wrong answers."""
 
 _UNFINISHED = "unfinished"
 """Key in the note about such a model for a digest of the inputs, until its run has ended."""
@@ -92,7 +97,7 @@ class CalledModel(AnsweringModel):
         """Those that were open when the model had been loaded."""
         self._has_older = False
         """True if it has answers of other runs, which count only while it reaches nothing else."""
-        self._is_finished = False
+        self._is_finished = self._has_checked_parts = False
         if file.answers and (reason := self._find_doubt()):
             self._drop(reason)
 
@@ -193,12 +198,12 @@ class CalledModel(AnsweringModel):
         if (parts := self._recall_parts()) is not None:
             noted = cast("Note", self._file.about[_PARTS])
             takes_more = bool(noted[_TAKES_MORE])
-            yield from warn_of_left_out(inputs, parts, takes_more=takes_more)
+            yield from warn_of_left_out(self._name, inputs, parts, takes_more=takes_more)
         own_steps = ModelAddress.of(self._given).options if isinstance(self._given, str) else {}
         is_raw = inputs.has_tensors and "images:" not in str(self._file.about.get("preparation"))
         if self._is_network() and self._file.answers and is_raw:
             if not (self._job.options.prepare or own_steps):
-                yield from warn_of_byte_images(inputs)
+                yield from warn_of_byte_images(self._name, inputs)
 
     def _keys_for(self, inputs: InputSet) -> Sequence[bytes]:
         """Return the hashes of the inputs, or of what an estimator gets from a table."""
@@ -228,6 +233,8 @@ class CalledModel(AnsweringModel):
         is_estimator = self._form == "joblib" or (self._form == "function" and about.get("kind"))
         if is_estimator and "labels" not in about:
             return "an earlier release has saved too little about it"
+        if _MISREAD.search(str(about.get("warnings"))):
+            return "its answers were saved with a warning that they may be wrong"
         if _DOUBT not in about:
             if self._form == "function" and may_ask_service(read.files, read.variables):
                 return "an earlier release has not noted whether it asks a service"
@@ -285,6 +292,22 @@ class CalledModel(AnsweringModel):
                 f"with {setting('kind', 'masks')}"
             )
 
+    def _check_parts(self) -> None:
+        """Check which parts of the items the model takes, which its first answer has shown.
+
+        Raises:
+            DataError: it may lack an input, or the true labels may be in another part.
+        """
+        if self._model is None or self._has_checked_parts or not self._file.answers:
+            return
+        self._has_checked_parts = True
+        self._note_parts(self._model)
+        try:
+            stop_at_doubts(self._warn_of_inputs())
+        except DataError:
+            self._file.forget()
+            raise
+
     def _ask_about_waiting(self) -> bool:
         waiting, done = self._pending.waiting(), 0
         with StepProgress(len(waiting), "inputs") as progress:
@@ -292,6 +315,7 @@ class CalledModel(AnsweringModel):
                 progress(done, f" for {self._name}")
                 taken = self._batches.answer_next(waiting, done)
                 self._check_axes(waiting[done : done + taken])
+                self._check_parts()
                 done += taken
                 if self._has_older and self._has_reached_out():
                     self._has_older = False

@@ -123,7 +123,7 @@ def outlook_of(
         return Outlook(loaded.kind, loaded.classes)
     if module_of(model):
         has_steps = options.prepare or ModelAddress.of(model).options
-        if weights_of(model) and not has_steps and _must_prepare(inputs):
+        if weights_of(model) and not has_steps and inputs.has_images and not inputs.has_tensors:
             raise ModelLoadError(f"{name}: {ask_for_steps(paper_steps)}")
         return Outlook()
     if form_of(model) == "hf":
@@ -143,18 +143,22 @@ def outlook_of(
     return Outlook(loaded.kind, loaded.classes)
 
 
-def _must_prepare(inputs: InputSet) -> bool:
-    return inputs.has_images and not inputs.has_tensors
-
-
 def check_inputs(name: str, model: LoadedModel, inputs: InputSet, paper_steps: str) -> None:
     """Check that a network can take the images, or the dicts of a data set.
 
     Raises:
         ModelLoadError: it is unclear how to prepare them, or which of their keys it takes.
     """
-    if model.lacks_steps and _must_prepare(inputs):
+    takes_own_pixels = inputs.has_tensors and (model.forward or model.on_own_pixels)
+    if model.lacks_steps and inputs.has_images and not takes_own_pixels:
         raise ModelLoadError(f"{name}: {ask_for_steps(paper_steps)}")
+    if (
+        model.prepare_image
+        and inputs.has_images
+        and (model.has_own_steps or not inputs.has_tensors)
+    ):
+        if doubt := model.doubt_about(inputs.some_images()):
+            raise ModelLoadError(f"{name}: {doubt}")
     if model.forward is None or inputs.loop is None or inputs.are_named:
         return
     if isinstance(first := inputs.arguments_of(0)[0], dict):

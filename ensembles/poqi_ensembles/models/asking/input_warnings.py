@@ -8,6 +8,7 @@ from poqi_ensembles.models.data_sets.parts import ItemPart, list_parts
 from poqi_ensembles.models.inputs.input_set import InputSet
 from poqi_ensembles.models.model import Features
 from poqi_ensembles.models.tabular.columns import ColumnFinder
+from poqi_ensembles.reading.doubts import Doubt, Topic
 from poqi_runner.errors import setting
 
 _MOST_LISTED = 12
@@ -24,37 +25,42 @@ def list_usual_parts(inputs: InputSet, features: Features) -> list[ItemPart]:
 
 
 def warn_of_left_out(
-    inputs: InputSet, passed: Collection[str], *, takes_more: bool = False
+    name: str, inputs: InputSet, passed: Collection[str], *, takes_more: bool = False
 ) -> Iterator[str]:
     """Yield a warning if the items have other arrays or numbers than the ``passed`` parts.
 
-    An index counts only if the user names it, or if a network ``takes_more`` arguments.
+    It is a doubt if such a part can be the true label, or an input of a network that ``takes_more``
+    arguments.  An index counts only if the user names it, or for such a network.
     """
-    if inputs.parts is None:
+    if (parts := inputs.parts) is None:
         return
-    idle = () if takes_more else inputs.parts.indices
-    named = list_parts(inputs.parts.arguments) if inputs.are_named else []
-    needed = [part for part in inputs.parts.numeric if part not in idle or part in named]
-    if left_out := [part.text for part in needed if part.text not in passed]:
-        advice = f"give the positions or keys of all its inputs with {setting('usecols')}"
-        if inputs.are_named:
-            advice = f"it does not take all that {setting('usecols')} names"
-        elif not inputs.truth:
-            advice += f", and that of a true label with {setting('label_col')}"
-        # What is left out can be the real label, such as a one-hot array.
-        if inputs.truth and (label := inputs.parts.unnamed_label):
-            advice += (
-                f"; {label.text} is taken as the true label; choose another part with "
-                f"{setting('label_col')}"
-            )
-        yield f"does not get {first_of(left_out, _MOST_LISTED)}; {advice}"
+    idle = () if takes_more else parts.indices
+    named = list_parts(parts.arguments) if inputs.are_named else []
+    needed = [part for part in parts.numeric if part not in idle or part in named]
+    if not (left_out := [part for part in needed if part.text not in passed]):
+        return
+    cause = f"{name} does not get {first_of([part.text for part in left_out], _MOST_LISTED)}"
+    if inputs.are_named:
+        yield f"{cause}; it does not take all that {setting('usecols')} names"
+        return
+    cause += f"; give the positions or keys of all its inputs with {setting('usecols')}"
+    is_doubt = takes_more and not {*left_out} <= {*parts.indices}
+    if not inputs.truth:
+        cause += f", and that of a true label with {setting('label_col')}"
+    elif label := parts.unnamed_label:
+        is_doubt |= not {*left_out}.isdisjoint(parts.marks)
+        cause += (
+            f"; {label.text} is taken as the true label; confirm it or choose another part with "
+            f"{setting('label_col')}"
+        )
+    yield Doubt(cause, topic=Topic.ANSWERS) if is_doubt else cause
 
 
-def warn_of_byte_images(inputs: InputSet) -> Iterator[str]:
+def warn_of_byte_images(name: str, inputs: InputSet) -> Iterator[str]:
     """Yield that a network has got the user's tensors of ``uint8`` as they are."""
     if not inputs.has_byte_images:
         return
-    raw = "gets images of uint8 as they are, from 0 to 255"
+    raw = f"{name} gets images of uint8 as they are, from 0 to 255"
     if not inputs.has_images:  # Only a single image can be prepared.
         yield f"{raw}; to choose their range, convert them to floats in the data set"
         return

@@ -1,17 +1,17 @@
 """The order in which models last ran, which a hidden file beside their outputs records.
 
-A folder is read in the order of its files' names, so a node's number can then mean another model.
+The folder is read in that order, so that a node's number means the same model as in the run.
 """
 
 import json
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
 from pathlib import Path
 
-from poqi_common.arguments import spell_argument
 from poqi_common.fileio import write_file
 from poqi_core.version import format_fields
-from poqi_ensembles.kinds.outputs import Source
+from poqi_ensembles.formats.table import Table
+from poqi_ensembles.reading.files import GivenFiles
 
 _FILE = ".order"
 _FORMAT = 1
@@ -34,33 +34,8 @@ def _read_order(folder: Path) -> list[str]:
     return []
 
 
-def are_positional(nodes: Iterable[object], weights: object = None) -> bool:
-    """Return whether the user gives one of the nodes by number, or the weights without names."""
-    is_list = not isinstance(weights, str | None) and not hasattr(weights, "keys")
-    return is_list or any(str(node).isdecimal() for node in nodes)
-
-
-def warn_of_order(
-    paths: Sequence[Path], sources: Sequence[Source], *, takes_nodes: bool = True
-) -> Iterator[str]:
-    """Yield a warning if ``paths`` is one folder, whose models last ran in another order.
-
-    ``takes_nodes`` is False for a function without the argument ``nodes``.
-    """
-    if len(paths) != 1:
-        return
-    places = {name: place for place, name in enumerate(_read_order(paths[0]))}
-    ordered = sorted(sources, key=lambda source: places.get(source.path.name, len(places)))
-    node = next((node for node, source in enumerate(sources) if source != ordered[node]), None)
-    if node is None:
-        return
-    if takes_nodes:
-        # In a command, a comma would split a name; as a pattern, ? matches it.
-        names = [source.name.replace(",", "?") for source in ordered]
-        remedy = f"add {spell_argument('nodes', names)}"
-    else:
-        remedy = f"pass the files as {[*dict.fromkeys(str(source.path) for source in ordered)]}"
-    yield (
-        f"the files in {paths[0]} are read by name, so node {node} is {sources[node].name}, and "
-        f"not {ordered[node].name}; for the order in which the models last ran, {remedy}"
-    )
+def in_last_order(files: GivenFiles) -> dict[str, list[Table]]:
+    """Return the models of a folder in the order of their last run, and after them the others."""
+    places = {name: place for place, name in enumerate(_read_order(files.root))}
+    models = files.models.items()
+    return dict(sorted(models, key=lambda model: places.get(model[1][0].place, len(places))))

@@ -32,6 +32,7 @@ class ColumnValues(NamedTuple):
         is_categorical: True if the column must have pandas' type ``category``.
         is_free_text: True if each cell must be a text.
         unlisted: the number of categories, if only that is known.
+        refuses_others: True if the library gives no answer for any other category.
     """
 
     categories: Sequence[object] = ()
@@ -39,6 +40,7 @@ class ColumnValues(NamedTuple):
     is_categorical: bool = False
     is_free_text: bool = False
     unlisted: int = 0
+    refuses_others: bool = False
 
 
 class _Source(NamedTuple):
@@ -185,9 +187,9 @@ def _of_xgboost(booster: _Step, sources: list[_Source]) -> Iterator[tuple[_Sourc
             yield source, ColumnValues(is_categorical=True, unlisted=len(offsets) - 1)
         elif offsets:
             names = [bytes(values[start:end]).decode() for start, end in pairwise(offsets)]
-            yield source, ColumnValues(names, is_categorical=True)
+            yield source, ColumnValues(names, is_categorical=True, refuses_others=True)
         elif values:
-            yield source, ColumnValues(values, is_categorical=True)
+            yield source, ColumnValues(values, is_categorical=True, refuses_others=True)
 
 
 def _passes_through(step: object) -> bool:

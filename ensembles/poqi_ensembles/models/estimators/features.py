@@ -5,6 +5,7 @@ from contextlib import suppress
 from math import nan
 
 import pandas
+from numpy import flatnonzero
 from pandas import DataFrame, Series
 
 from poqi_ensembles.formats.table import cleaned
@@ -30,6 +31,8 @@ class FeatureTable:
         """
         self._frame, self._has_names, self._width = frame, has_names, features.width
         self.warnings: list[str] = []
+        self._refused: dict[int, str] = {}
+        """Position of a row -> why the estimator's library has no answer for it."""
         self._labels = frame.label_of.labels(features.names)
         names = dict(zip(features.names, self._labels, strict=True))
         table = frame.read[self._labels]
@@ -66,7 +69,6 @@ class FeatureTable:
         if written is not None and expected.categories:
             with suppress(TypeError):  # A cell of JSON can be a list.
                 column = _decided(column, written, expected)
-                self._warn_of_blanks(column, expected)
         is_category = isinstance(column.dtype, pandas.CategoricalDtype)
         if is_category or not expected.is_direct:
             return column
@@ -77,25 +79,27 @@ class FeatureTable:
         if expected.unlisted:  # With other categories, it would take one for another.
             return column.astype("category") if column.nunique() == expected.unlisted else column
         is_known = column.isin(expected.categories)
-        if unknown := column[column.notna() & ~is_known].head(1).tolist():
+        rows = flatnonzero(column.notna() & ~is_known).tolist()
+        unknown = dict(zip(rows, column.iloc[rows].tolist(), strict=True))
+        if expected.refuses_others:
+            for row, cell in unknown.items():
+                self._refused[row] = f"it was not fitted on {cell!r} in {column.name!r}"
+        elif rows:
             self.warnings.append(
-                f"it was not fitted on some values of {column.name!r}, such as {unknown[0]!r}; "
-                "they count as missing"
+                f"it was not fitted on some values of {column.name!r}, such as "
+                f"{unknown[rows[0]]!r}; its library takes them for missing"
             )
         kind = pandas.CategoricalDtype(expected.categories)
         return column.astype(object).where(is_known).astype(kind)
 
-    def _warn_of_blanks(self, column: Series, expected: ColumnValues) -> None:
-        known = {*expected.categories}
-        texts = (cell for cell in column.unique() if isinstance(cell, str) and cell not in known)
-        if expected.is_direct and (text := next((t for t in texts if cleaned(t) in known), None)):
-            self.warnings.append(
-                f"it gets {text!r} in {column.name!r} as pandas reads it, but was fitted on "
-                f"{cleaned(text)!r}"
-            )
-
     def forms(self, rows: list[int]) -> Iterator[Callable[[], object]]:
-        """Yield what makes each form in which the estimator may take rows, the likeliest first."""
+        """Yield what makes each form in which the estimator may take rows, the likeliest first.
+
+        Raises:
+            ValueError: a row has a category that the estimator refuses.
+        """
+        if refused := self._refused.keys() & rows:
+            raise ValueError(self._refused[min(refused)])
         for table in self._table, self._with_numbers:
             if table is not None:
                 yield from self._forms_of(table.iloc[rows])
@@ -115,10 +119,16 @@ class FeatureTable:
 def _decided(column: Series, written: Series, expected: ColumnValues) -> Series:
     """Return a column in the reading that has the estimator's categories.
 
-    ``NA`` can be a gap or a text, ``007`` a number or a text, and ``null`` NaN or None.
+    ``NA`` can be a gap or a text, ``007`` a number or a text, and ``null`` NaN or None.  The blanks
+    around a text can be a part of it, or padding.
     """
     values = [value for value in expected.categories if not pandas.isna(value)]
     known = {*values, *(value for value in expected.categories if value is None)}
+    if expected.is_direct:
+        texts = (cell for cell in column.unique() if isinstance(cell, str) and cell not in known)
+        if padded := {text: cleaned(text) for text in texts if cleaned(text) in known}:
+            column = column.astype(object).replace(padded)
+            written = written.astype(object).replace(padded)
     gaps = column.isna()
     is_listed = written.astype(object).map(known.__contains__).astype(bool)
     are_texts = expected.is_direct and all(isinstance(value, str) for value in values)

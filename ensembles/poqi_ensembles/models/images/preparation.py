@@ -1,6 +1,6 @@
 """How images become the numbers that a network takes: the one path for torch and ONNX."""
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from math import isfinite
 from typing import TYPE_CHECKING, NamedTuple, Self
@@ -98,8 +98,6 @@ class Preparation(NamedTuple):
 
     def doubles(self, pixels: AnyArray) -> bool:
         """Return whether ``resize`` makes a picture at least twice as high and twice as wide."""
-        if not self.resize:
-            return False
         sides = pixels.shape[:2] if self.resize[1:] else (min(pixels.shape[:2]),)
         return all(new >= 2 * old for new, old in zip(self.resize, sides, strict=True))
 
@@ -217,8 +215,6 @@ class ImagePreparer:
             return "your function", self._function(_eight_bits(pixels, is_grey=is_grey))
         usual = self._usual
         steps = self._steps._replace(scale=self._steps.scale or _white_in(pixels))
-        if not (usual.has_published_weights or "resize" in self._changes) and steps.doubles(pixels):
-            self._warnings.add(self._warn_of_enlarging())
         if usual.transform is None or self._changes or (is_grey and steps.mean[1:]):
             return str(steps), steps(pixels, is_grey=is_grey)
         how = " ".join(filter(None, (str(steps), usual.own_resize, f"({usual.library}'s own)")))
@@ -229,23 +225,23 @@ class ImagePreparer:
             return how, usual.transform(torch.from_numpy(planes))
         return how, usual.transform(_eight_bits(pixels, is_grey=is_grey))
 
-    def _warn_of_enlarging(self) -> str:
-        """Return one text for images of any size, as each text is stored with the answers."""
+    def doubt_about(self, images: Iterable[AnyArray]) -> str:
+        """Doubt a size that nobody has chosen, if it doubles most ``images``; else return ""."""
+        usual = self._usual
+        is_chosen = usual.has_published_weights or self._function or "resize" in self._changes
+        if is_chosen or not self._steps.resize:
+            return ""
+        are_doubled = [*map(self._steps.doubles, images)]
+        if 2 * sum(are_doubled) <= len(are_doubled):
+            return ""
         # Alone, resize would also change the crop.
         same = f"resize={_text_of(self._steps.resize)} crop={_text_of(self._steps.crop)}"
-        confirm = f"to confirm the enlarged images, give {same}"
-        if self._usual.own_resize:
-            confirm = f"for enlarged images without {self._usual.own_resize}, give {same}"
+        without = f" without {usual.own_resize}" if usual.own_resize else ""
         return (
-            f"it gets images enlarged to at least twice their size, as {self._usual.library}'s "
-            "published weights need them; if you trained at the images' own size, give "
-            f"resize=none crop=none; {confirm}"
+            f"{usual.library}'s steps would enlarge the images to at least twice their size, and "
+            f"its weights do not say whether it was trained so; with {setting('prepare')}, give "
+            f"resize=none crop=none for their own size, or for enlarged images{without}, {same}"
         )
-
-    def note(self, done: str, warning: str = "") -> None:
-        """Remember what was done to an input that has not come through here."""
-        self.done.add(done)
-        self._warnings.update(filter(None, [warning]))
 
     def description(self) -> str:
         """Say how the inputs so far were prepared."""

@@ -13,6 +13,7 @@ from poqi_common.words import listed
 from poqi_ensembles.formats.cells import is_number_or_missing
 from poqi_ensembles.kinds.classes.numbering import is_sentence
 from poqi_ensembles.models.inputs.needs import ColumnNeeds
+from poqi_ensembles.reading.doubts import Doubt, Topic
 from poqi_ensembles.reading.names import (
     ANSWERS,
     TRUE_ROLES,
@@ -43,11 +44,9 @@ class Leaks(NamedTuple):
     """What becomes of the columns that seem to give the true labels away.
 
     Attributes:
-        suspected: all these columns.
-        withheld: those among them that reach only the models that name them.
+        withheld: those that reach only the models that name them.
     """
 
-    suspected: tuple[str, ...] = ()
     withheld: tuple[str, ...] = ()
     warnings: tuple[str, ...] = ()
 
@@ -80,8 +79,9 @@ def leaks_among(
     has_one_text = len(rest) == 1 and not all(map(is_number_or_missing, columns[rest[0]]))
     fitted = needs.fitted(columns)
     stated = {*fitted, *needs.prompted(columns)}
+    takes_all = len(columns) in needs.widths
     withheld, doubtful = [], []
-    for name in [] if len(columns) in needs.widths else suspected:
+    for name in suspected:
         if name not in stated and _is_called_a_label(name if truth else suspected[0]):
             is_sure = True
         elif truth:
@@ -92,7 +92,10 @@ def leaks_among(
             is_sure = (
                 has_one_text and name not in fitted and not _are_generic(columns[suspected[0]])
             )
-        if is_sure or (name not in stated and len(rest) in needs.widths):
+        if takes_all:
+            if truth and is_sure:
+                raise DataError(describe_leak(f"a model takes all columns, also {name!r}"))
+        elif is_sure or (name not in stated and len(rest) in needs.widths):
             withheld.append(name)
         elif name not in stated:
             doubtful.append(name)
@@ -112,10 +115,22 @@ def leaks_among(
         warnings.append(f"the models take {listed(seen)}, which maps onto the true labels")
     # Beside known labels, a column of 0 and 1, or of yes and no, is an ordinary feature.
     are_features = bool(truth) and _are_generic(names)
-    if needs.has_whole_rows(columns) and len(rest) > 1:
-        unstated = [name for name in rest if name not in stated]
-        warnings += _doubts_about(unstated, [] if are_features else of_classes)
-    return Leaks((*suspected,), (*withheld,), (*warnings,))
+    is_counted = takes_all or len(rest) in needs.widths
+    if needs.has_whole_rows(columns) and len(rest) > 1 and not is_counted:
+        like_labels = [name for name in rest if called_true([name])]
+        like_labels += [] if are_features else of_classes
+        if inputs := [name for name in rest if name in like_labels and name not in stated]:
+            cause = describe_leak(f"the inputs include {listed(inputs)}")
+            warnings.append(Doubt(cause, topic=Topic.ANSWERS) if truth else cause)
+    return Leaks((*withheld,), (*warnings,))
+
+
+def describe_leak(way: str) -> str:
+    """Say by which ``way`` the true labels may reach a model, and what settles that."""
+    return (
+        f"{way}, which may give the true labels away; keep that from the models, or if it is an "
+        f"input, name all inputs with {setting('usecols')}"
+    )
 
 
 def _suspects(
@@ -218,17 +233,6 @@ def _question_about(doubtful: list[str], columns: list[str], *, has_truth: bool)
 
 def _usecols(names: list[str]) -> str:
     return setting("usecols", names if len(names) <= _MOST_LISTED else None)
-
-
-def _doubts_about(inputs: list[str], of_classes: list[str]) -> list[str]:
-    """Warn of inputs that look like true labels, although nothing shows that they are."""
-    doubtful = [name for name in inputs if name in of_classes or name in called_true([name])]
-    if not doubtful:
-        return []
-    return [
-        f"the inputs include {listed(doubtful)}, which may give the true labels away; name the "
-        f"inputs with {setting('usecols')}"
-    ]
 
 
 def _copies_of_classes(columns: Mapping[str, Iterable[str]], of_classes: list[str]) -> list[str]:

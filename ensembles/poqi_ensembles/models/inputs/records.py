@@ -52,19 +52,8 @@ def inputs_of_records(
         meaning=_meaning_of_fields(used, truth, sample),
         revealing=tuple(one for one in (truth, *leaks.withheld) if one and one not in used),
         are_named=bool(columns.used),
-        warnings=(*leaks.warnings, *_warnings_about_gaps(found)),
+        warnings=leaks.warnings,
         record_keys=RecordKeys(used, truth, sample, leaks.withheld),
-    )
-
-
-def _warnings_about_gaps(found: InputSet) -> tuple[str, ...]:
-    """Return a warning if only its empty cells keep the column of inputs from being pictures."""
-    cells = found.columns[found.input_column] if found.input_column else ()
-    if all(cells) or not are_pictures(filter(None, cells)):
-        return ()
-    return (
-        f"the column {found.input_column} names pictures, but some cells are empty, so the models "
-        "get the names as texts; to give them the pictures, remove those rows",
     )
 
 
@@ -83,13 +72,11 @@ def _inputs_in(
     """Take the ``used`` fields as inputs: pictures, texts, or else records."""
     names = counted_names(len(records))
     if len(used) == 1 and used[0] in pictures:
-        folder = path.parent if path else Path()
-        files = [*map(name_in, cells_of_field(records, used[0]))]
-        are_distinct = len({*files} - {""}) == len(files)
-        cells = [picture_in(cell, folder) for cell in cells_of_field(records, used[0])]
-        return InputSet(cells, files if are_distinct else names, fields=())
+        return _pictures_in([*cells_of_field(records, used[0])], path)
     if len(used) == 1 and any(isinstance(cell, str) for cell in cells_of_field(records, used[0])):
         texts = texts_of_field(records, used[0])
+        if are_pictures(filter(None, texts)):  # An empty cell is a picture that cannot be read.
+            return _pictures_in(texts, path)
         return InputSet(
             texts, names, columns={used[0]: texts}, input_column=used[0], fields=(*used,)
         )
@@ -97,6 +84,13 @@ def _inputs_in(
         kept = TableRows({name: records.columns[name] for name in used})
         return InputSet(kept, names, fields=(*used,))
     return InputSet([_with_fields(one, used) for one in records], names, fields=(*used,))
+
+
+def _pictures_in(cells: Sequence[object], path: Path | None) -> InputSet:
+    files = [*map(name_in, cells)]
+    names = files if len({*files} - {""}) == len(files) else counted_names(len(files))
+    folder = path.parent if path else Path()
+    return InputSet([picture_in(cell, folder) for cell in cells], names, fields=())
 
 
 def labels_in_rows(labels: Sequence[str], rows: int) -> Sequence[str]:

@@ -59,10 +59,6 @@ _PROVIDERS = {"cpu": "CPU", "cuda": "CUDA", "mps": "CoreML"}
 _LABELS = ("label", "output_label", "predicted_label", "class_labels")
 """Names that converters give to the output with a classifier's own decision."""
 
-_UNSCALED = (
-    "it takes floats, and gets pixels unscaled; write ?scale=255 after its name for 0 to 1, or "
-    "?scale=1 if that is meant"
-)
 
 _LOCATION = re.compile(rb"\n\x08location\x12([\x80-\xff]?[\x00-\x7f])")
 """Pattern for the entry with which a tensor names its external file, up to the name's length."""
@@ -219,7 +215,7 @@ def _without_configuration(
             return network.answer(feed)
         _check_shape(np.shape(feed[0][0]), tensor)
         answer = network.answer(feed)
-        images.note("pixels: as they are", _UNSCALED if takes_floats else "")
+        images.done.add("pixels: as they are")
         return answer
 
     def prepared(inputs: InputBatch) -> object:
@@ -245,7 +241,7 @@ def _without_configuration(
         is_deep=images.is_changed,
         warnings=images.warnings,
         lacks_steps=images.lacks_steps,
-        on_own_pixels=as_they_are if images.lacks_steps else None,
+        on_own_pixels=as_they_are if images.lacks_steps and not takes_floats else None,
     )
 
 

@@ -6,7 +6,7 @@ A training module that holds the network as ``self.backbone`` saves ``fc.bias`` 
 
 import re
 from collections import Counter, OrderedDict
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
@@ -25,13 +25,15 @@ if TYPE_CHECKING:
 
 _MOST_LISTED = 12
 
+_OF_TRAINING = re.compile(r"loss|criteri|metric|accuracy|n_averaged|teacher|student")
+"""Pattern for the modules beside a network that no input passes on its way to an answer."""
+
 
 class TrainedNetwork(NamedTuple):
     """A network with its weights; ``choice`` is that of :class:`.ChosenWeights`."""
 
     network: "Module"
     choice: str = ""
-    warnings: tuple[str, ...] = ()
 
 
 def load_checkpoint(file: str, network_for: Callable[[Weights], "Module"]) -> TrainedNetwork:
@@ -40,7 +42,7 @@ def load_checkpoint(file: str, network_for: Callable[[Weights], "Module"]) -> Tr
     ``network_for`` returns the network for some weights, which can tell its number of classes.
 
     Raises:
-        ModelLoadError: the weights fit under no prefix, or under several.
+        ModelLoadError: the weights fit under no prefix or under several, or leave others over.
     """
     errors: dict[ModelLoadError, int] = {}
     candidates = weights_in(Path(file))
@@ -60,15 +62,25 @@ def _load_set(
     file: str, chosen: ChosenWeights, network_for: Callable[[Weights], "Module"]
 ) -> TrainedNetwork:
     prefix, state = "", chosen.state
-    if _load(network_for(state), state) is not None:
+    # Under two usual wrappers, each weight would be loaded twice.
+    has_doubles = len(_match_names(network_for(state), state)) < len(state)
+    if has_doubles or _load(network_for(state), state) is not None:
         prefix = _find_prefix(file, chosen, network_for)
         state = _select(state, prefix)
         _load(network_for(state), state)  # A later trial may have overwritten some weights.
     network = network_for(state)
     used = {prefix + name for name in _match_names(network, state).values()}
-    left_out = [name for name in chosen.state if name not in used]
-    warnings = (_describe_left_out(file, prefix, left_out),) if left_out else ()
-    return TrainedNetwork(network, chosen.choice, warnings)
+    if left_out := _list_left_out(chosen.state, used, prefix):
+        raise ModelLoadError(_describe_left_out(file, chosen, prefix, left_out))
+    return TrainedNetwork(network, chosen.choice)
+
+
+def _list_left_out(state: Weights, used: Collection[str], prefix: str) -> list[str]:
+    """Return the modules and tensors beside the ``used`` ones that can be a part of the model."""
+    tensors = (name for name, value in state.items() if hasattr(value, "shape"))
+    beside = dict.fromkeys(_name_module(name, prefix) for name in tensors if name not in used)
+    own_names = {name: name.removesuffix(".*").rpartition(".")[2].lower() for name in beside}
+    return [name for name in beside if not _OF_TRAINING.search(own_names[name])]
 
 
 def _match_names(network: "Module", state: Weights) -> dict[str, str]:
@@ -150,24 +162,29 @@ def _list_candidates(network: "Module", state: Weights) -> list[str]:
 
 
 def _describe_several(file: str, chosen: ChosenWeights, prefixes: Sequence[str]) -> str:
-    path, prefix = Path(file), prefixes[0]
-    target = path.with_name(re.sub(r"[^\w.-]", "_", f"{path.stem}-{prefix}pt"))
-    modules = "torch, safetensors.torch" if path.suffix == ".safetensors" else "torch"
     return (
-        f"{file} has the network's weights under several prefixes, {listed(prefixes)}; if you "
-        f"trust the file, save one set in Python, and name the new file:\n"
-        f"import {modules}; torch.save({{k.removeprefix({prefix!r}): v for k, v in "
-        f"{spell_loading(path, chosen)}.items() if k.startswith({prefix!r})}}, {str(target)!r})"
+        f"{file} has the network's weights under several prefixes, {listed(prefixes)}; "
+        f"{_ask_to_save(Path(file), chosen, prefixes[0])}"
     )
 
 
-def _describe_left_out(file: str, prefix: str, names: Sequence[str]) -> str:
-    if len(names) > _MOST_LISTED:  # A large module must not hide a small one.
-        names = [*dict.fromkeys(_name_module(name, prefix) for name in names)]
-    taken = f"takes the weights under {prefix!r} of {file}, and " if prefix else ""
+def _describe_left_out(file: str, chosen: ChosenWeights, prefix: str, names: Sequence[str]) -> str:
     return (
-        f"it {taken}leaves out {first_of(names, _MOST_LISTED)}; if that is a head or a "
-        f"normalisation, build the whole model in a function, and name it module:function@{file}"
+        f"{file} has {first_of(names, _MOST_LISTED)} beside the network's weights under "
+        f"{prefix!r}; if that is a head or a normalisation, build the whole model in a function, "
+        f"and name it module:function@{file}.  Otherwise, "
+        f"{_ask_to_save(Path(file), chosen, prefix)}"
+    )
+
+
+def _ask_to_save(file: Path, chosen: ChosenWeights, prefix: str) -> str:
+    """Give the line of Python that saves the weights under a prefix."""
+    target = file.with_name(re.sub(r"[^\w.-]", "_", f"{file.stem}-{prefix}pt"))
+    modules = "torch, safetensors.torch" if file.suffix == ".safetensors" else "torch"
+    return (
+        f"if you trust the file, save one set in Python, and name the new file:\n"
+        f"import {modules}; torch.save({{k.removeprefix({prefix!r}): v for k, v in "
+        f"{spell_loading(file, chosen)}.items() if k.startswith({prefix!r})}}, {str(target)!r})"
     )
 
 

@@ -160,9 +160,7 @@ def model_of_trained(
     """Move a network that PoQI has loaded to its device; the rest is :func:`model_of_network`."""
     network = trained.network.to(torch_device(options.device))
     loaded = model_of_network(network, address, options, usual)
-    return replace(
-        loaded, checkpoint=trained.choice, warnings=lambda: [*trained.warnings, *loaded.warnings()]
-    )
+    return replace(loaded, checkpoint=trained.choice)
 
 
 def model_of_network(
@@ -190,7 +188,7 @@ def model_of_network(
         pixels = image_in(value)
         if pixels is not None:
             return torch.as_tensor(colours.prepare(pixels))
-        images.note("inputs: as they are")
+        images.done.add("inputs: as they are")
         array = _numbers_in(value)
         return value if array is None else torch.tensor(array)
 
@@ -225,7 +223,7 @@ def model_of_network(
         positional, named = cast("NetworkCall", mapped(placed, call))
         is_fixed = batch_size and len(positional) == 1 and not named
         said = run_tensor(positional[0]) if is_fixed else run(*positional, **named)
-        images.note("inputs: as they are")
+        images.done.add("inputs: as they are")
         rows = np.asarray(without_tensors(said))
         is_single = rows.dtype.kind == "f" and getattr(said, "dtype", None) != torch.float64
         return rows.astype(np.float32) if is_single else rows
@@ -238,6 +236,7 @@ def model_of_network(
         prepare_image=prepare_image,
         has_own_steps=images.is_changed,
         lacks_steps=images.lacks_steps,
+        doubt_about=images.doubt_about,
         with_colours=colours.tried,
         resizes=True,
         preparation=images.description,
