@@ -1,11 +1,7 @@
-"""Saved outputs are read by name, and a warning says if that renumbers the nodes."""
+"""Saved outputs are read in the order in which the models last ran."""
 
-import ast
 import json
-import re
-import shlex
 import sys
-import warnings
 from pathlib import Path
 
 import numpy as np
@@ -45,109 +41,60 @@ def outputs(tmp_path, monkeypatch):
     ask(ORDER)
 
 
-@pytest.fixture
-def advice(capsys):
-    """Run a command on the outputs, and return the ``--nodes`` that it advises, or None."""
-
-    def run(command="evaluate", outputs="poqi-outputs"):
-        assert main(shlex.split(f"{command} --outputs {outputs}")) == 0
-        found = re.search(r"last ran, add --nodes (.+)", capsys.readouterr().err)
-        return found and found[1]
-
-    return run
+def order_in(outputs="poqi-outputs", **options):
+    return ",".join(poqi.agree(outputs, **options).nodes)
 
 
 @pytest.mark.slow
-def test_the_advised_nodes_repeat_the_run_of_the_models(capsys):
+def test_the_folder_repeats_the_run_of_the_models(capsys):
     def evaluate(command):
         assert main(f"{command} --profile paper --faulty-nodes 3 --json".split()) == 0
         return json.loads(capsys.readouterr().out)
 
     first, again = evaluate(run_models(ORDER)), evaluate("evaluate --outputs poqi-outputs")
-    assert again["accuracy"] != first["accuracy"]
-    (warning,) = (one for one in again["warnings"] if "--nodes" in one)
-    assert "node 0 is mobile, and not resnet" in warning
-    advised = evaluate(f"evaluate --outputs poqi-outputs {warning.partition(', add ')[2]}")
-    assert advised["accuracy"] == first["accuracy"]
-    assert advised["rewards"] == first["rewards"]
+    assert (again["accuracy"], again["rewards"]) == (first["accuracy"], first["rewards"])
+    by_name = evaluate("evaluate --outputs poqi-outputs --nodes mobile,resnet,shuffle,vgg")
+    assert by_name["accuracy"] != first["accuracy"]
+
+
+def test_a_folder_has_the_order_of_the_run_and_listed_files_their_own():
+    assert order_in() == ORDER
+    assert order_in(["poqi-outputs/mobile.npz", "poqi-outputs/vgg.npz"]) == "mobile,vgg"
 
 
 @pytest.mark.slow
-def test_it_warns_only_if_messages_are_simulated_or_nodes_are_numbered(advice):
-    experiment = "experiment --workers 1 --seeds 1 --attacks colluding --methods"
-    certify = "certify -f 1 --workers 1 --profile"
-    for command in (
-        "evaluate",
-        "evaluate --profile hardened --faulty-nodes vgg",
-        "evaluate --profile hardened --explain 0",
-        "evaluate --profile hardened --crashed-nodes 3",
-        "evaluate --weights 2,1,1,1",
-        f"{certify} hardened --faulty-nodes 3",
-        f"{certify} paper",
-        f"{experiment} majority --liars 1",
-        f"{experiment} majority --liars [0]",
-        f"{experiment} paper --liars 0",
-        "paper tables --seeds 1 --workers 1",
-    ):
-        assert advice(command) == ORDER, command
-    for command in (
-        "evaluate --profile hardened",
-        "evaluate --weights learned",
-        "evaluate --weights vgg=2,resnet=1,shuffle=1,mobile=1",
-        "evaluate --faulty-nodes 3 --nodes *",
-        f"{certify} hardened --faulty-nodes vgg",
-        f"{experiment} majority --liars 0 vgg",
-        f"{experiment} hardened --liars 0",
-        "robustness",
-    ):
-        assert advice(command) is None, command
-
-
-def test_listed_files_get_no_warning(advice):
-    assert advice(outputs="poqi-outputs/mobile.npz poqi-outputs/vgg.npz") is None
-
-
-@pytest.mark.slow
-def test_a_cached_run_records_its_order_and_changes_no_outputs(advice):
+def test_a_cached_run_records_its_order_and_changes_no_outputs():
     before = Path("poqi-outputs/vgg.npz").stat().st_mtime_ns
-    ask("mobile,resnet,shuffle,vgg")
-    assert advice() is None
+    ask("mobile,shuffle,resnet,vgg")
+    assert order_in() == "mobile,shuffle,resnet,vgg"
     assert Path("poqi-outputs/vgg.npz").stat().st_mtime_ns == before
     assert main(f"{run_models(ORDER)} --nodes v*,*".split()) == 0
-    assert advice() == "vgg,resnet,shuffle,mobile"
+    assert order_in() == "vgg,resnet,shuffle,mobile"
 
 
 @pytest.mark.slow
-def test_the_advice_has_exactly_the_models_that_are_read(advice):
+def test_one_model_changes_no_order_and_other_files_follow_by_name():
     ask("shuffle")
-    assert advice("evaluate --profile paper --exclude vgg") == "resnet,shuffle,mobile"
+    assert order_in() == ORDER
     ask("vgg,shuffle")
-    assert advice() == "vgg,shuffle,mobile,resnet"
-    Path("poqi-outputs/shuffle.npz").rename("poqi-outputs/a,b.npz")
-    assert advice() == "'vgg,a?b,mobile,resnet'"
-    assert advice(f"evaluate --nodes {advice()}") is None
+    assert order_in() == "vgg,shuffle,mobile,resnet"
 
 
 @pytest.mark.slow
-def test_a_folder_without_a_usable_record_opens_without_a_warning(advice):
+def test_scores_and_labels_keep_their_places():
+    models = {name: f"nets:{name}" for name in ORDER.split(",")}
+    poqi.ask(models | {"vgg": lambda rows: rows[:, 3:6].argmax(1)}, "test.npz")
+    assert order_in() == ORDER
+
+
+@pytest.mark.slow
+def test_a_folder_without_a_usable_record_is_read_by_name():
+    by_name = "mobile,resnet,shuffle,vgg"
     for content in "{", "[]", "{}", '{"format": 2, "files": ["vgg.npz"]}':
         RECORD.write_text(content)
-        assert advice() is None
+        assert order_in() == by_name
     RECORD.unlink()
-    assert advice() is None
+    assert order_in() == by_name
     RECORD.mkdir()
     ask(ORDER)
-    assert advice() is None
-
-
-@pytest.mark.slow
-def test_functions_advise_what_they_take():
-    with pytest.warns(UserWarning, match=re.escape(f"nodes={ORDER.split(',')}")):
-        poqi.evaluate("poqi-outputs")
-    for arguments in {"faulty": [3]}, {"profile": "paper"}:
-        with pytest.warns(UserWarning, match="pass the files as") as caught:
-            poqi.agree("poqi-outputs", **arguments)
-    files = ast.literal_eval(str(caught[0].message).partition("the files as ")[2])
-    with warnings.catch_warnings(action="error"):
-        assert ",".join(poqi.agree(files, faulty=[3]).nodes) == ORDER
-        poqi.agree("poqi-outputs")
+    assert order_in() == by_name

@@ -1,4 +1,4 @@
-"""A checkpoint loads under any wrapper, and a warning names the weights that are left out."""
+"""A checkpoint loads under any wrapper, unless that leaves out a part of the model."""
 
 import random
 import warnings
@@ -57,31 +57,33 @@ def test_drawn_wrappers_give_the_network_its_own_weights(small):
         torch.save(state | (weights_of(teacher=small(5)) if has_rival else {}), "net.pt")
         trained = network_with(small, "net.pt")
         assert all(map(torch.equal, trained.network.state_dict().values(), own.values()))
-        assert bool(trained.warnings) == has_rival
         met.add((has_counters, has_rival))
     assert len(met) == 4
 
 
-def test_what_is_left_out_is_named_also_from_the_cache(small):
+def test_what_only_serves_training_is_passed_over(small):
     network = small()
     state = weights_of(model=network, criterion=nn.CrossEntropyLoss(torch.ones(3)))
     torch.save({"epoch": 3, "state_dict": state}, "net.ckpt")
-    for _ in range(2):
-        warning = assert_answers_as(network, "nets:small@net.ckpt")
-        assert "under 'model.' of net.ckpt, and leaves out criterion.weight;" in warning
+    assert not assert_answers_as(network, "nets:small@net.ckpt")
     torch.save(torch.optim.swa_utils.AveragedModel(network).state_dict(), "mean.pt")
-    assert "leaves out n_averaged;" in assert_answers_as(network, "nets:small@mean.pt")
+    assert not assert_answers_as(network, "nets:small@mean.pt")
 
 
-def test_a_large_module_does_not_hide_a_normalisation(small):
-    inner = nn.ModuleDict({"body": small(), "a": small(4), "b": small(5)})
-    torch.save(weights_of(outer=inner) | {"mean": torch.ones(3)}, "net.pt")
-    assert "leaves out outer.a.*, outer.b.*, mean;" in network_with(small, "net.pt").warnings[0]
+@pytest.mark.parametrize("name", ["mean", "student.head.weight"])
+def test_a_tensor_that_is_left_over_stops_the_run_until_one_set_is_saved(small, name):
+    student = nn.ModuleDict({"body": (network := small())})
+    torch.save(weights_of(student=student, teacher=small(5)) | {name: torch.ones(3)}, "net.pt")
+    with pytest.raises(ValueError, match=f"has {name.removesuffix('weight')}") as refused:
+        poqi.ask(["nets:small@net.pt"], IMAGES)
+    exec(str(refused.value).splitlines()[-1], {})
+    assert not assert_answers_as(network, "nets:small@net-student.body.pt")
 
 
-def test_of_two_usual_wrappers_the_last_still_counts_but_with_a_warning(small):
-    torch.save(weights_of(model=small(), net=(network := small())), "net.pt")
-    assert "it leaves out model.0.weight" in assert_answers_as(network, "nets:small@net.pt")
+def test_two_usual_wrappers_are_several_prefixes(small):
+    torch.save(weights_of(model=small(), net=small()), "net.pt")
+    with pytest.raises(ModelLoadError, match=r"several prefixes, 'model\.', 'net\.'"):
+        network_with(small, "net.pt")
 
 
 @pytest.mark.parametrize("file", ["plain.pt", "it's.ckpt", "other.pt", "both.safetensors"])
@@ -162,7 +164,7 @@ def test_one_dict_of_figures_is_not_several_sets_of_weights(small):
 def test_the_usual_place_is_tried_first(small):
     network = small()
     torch.save(weights_of(student=network) | {"old": weights_of(teacher=small())}, "net.pt")
-    assert "leaves out old" in assert_answers_as(network, "nets:small@net.pt")
+    assert not assert_answers_as(network, "nets:small@net.pt")
 
 
 def test_weights_that_do_not_fit_are_not_replaced_by_another_set(small):

@@ -1,10 +1,12 @@
-"""A network of timm whose steps enlarge its images gets a warning, and the same images."""
+"""A network of timm whose steps enlarge most of its images runs only with the user's size."""
 
 import re
 import warnings
+from contextlib import nullcontext
 
 import numpy as np
 import pytest
+from PIL import Image
 
 import poqi
 
@@ -15,11 +17,14 @@ torchvision = pytest.importorskip("torchvision")
 timm = pytest.importorskip("timm")
 
 
+def draw(shape: tuple[int, int]) -> np.ndarray:
+    return np.random.default_rng(0).integers(0, 256, (2, *shape, 3), np.uint8)
+
+
 def ask(model: object, shape: tuple[int, int], **options: object) -> tuple[np.ndarray, list[str]]:
     """Return the scores for two images, and the warnings."""
-    images = np.random.default_rng(0).integers(0, 256, (2, *shape, 3), np.uint8)
     with warnings.catch_warnings(record=True, action="always", category=UserWarning) as caught:
-        scores = poqi.ask({"m": model}, images, **options).arrays["m"]["scores"]
+        scores = poqi.ask({"m": model}, draw(shape), **options).arrays["m"]["scores"]
     return scores, [str(one.message) for one in caught]
 
 
@@ -28,18 +33,25 @@ def build(mode: str):
 
 
 @pytest.mark.parametrize("mode", ["center", "squash"])
-def test_the_warning_names_the_steps_that_keep_the_images(mode: str) -> None:
+def test_the_refusal_names_the_steps_that_keep_the_images(mode: str) -> None:
     network = build(mode)
-    scores, (warning,) = ask(network, (32, 48))
-    assert "if you trained at the images' own size, give resize=none crop=none" in warning
-    resize, crop = re.search(r"to confirm .* resize=(\S+) crop=(\S+)$", warning).groups()
+    with pytest.raises(ValueError, match="resize=none crop=none") as refused:
+        ask(network, (32, 48))
+    resize, crop = re.search(r"resize=(\S+) crop=(\S+)$", str(refused.value)).groups()
     confirmed, said = ask(network, (32, 48), prepare={"resize": resize, "crop": crop})
     assert not said
-    np.testing.assert_array_equal(confirmed, scores)
+    transform = timm.data.create_transform(**timm.data.resolve_model_data_config(network))
+    batch = torch.stack([transform(Image.fromarray(one)) for one in draw((32, 48))])
+    np.testing.assert_allclose(confirmed, network.eval()(batch).detach(), atol=1e-5)
+
+
+def test_a_few_small_images_stop_nothing() -> None:
+    images = [draw((32, 32))[0], *draw((100, 100))]
+    assert poqi.ask({"m": build("center")}, images).unanswered == {"m": 0}
 
 
 @pytest.mark.parametrize(
-    ("shape", "prepare", "warns"),
+    ("shape", "prepare", "stops"),
     [
         ((84, 300), None, True),
         ((85, 85), None, False),
@@ -50,12 +62,12 @@ def test_the_warning_names_the_steps_that_keep_the_images(mode: str) -> None:
         ((32, 32), torchvision.transforms.ToTensor(), False),
     ],
 )
-def test_it_needs_twice_the_size_and_no_resize(shape, prepare, warns: bool) -> None:
-    _, said = ask(build("center"), shape, prepare=prepare)
-    assert ["enlarged" in warning for warning in said] == [True] * warns
+def test_it_needs_twice_the_size_and_no_resize(shape, prepare, stops: bool) -> None:
+    with pytest.raises(ValueError, match="enlarge") if stops else nullcontext():
+        assert not ask(build("center"), shape, prepare=prepare)[1]
 
 
-def test_published_weights_do_not_get_it(monkeypatch) -> None:
+def test_published_weights_take_any_size(monkeypatch) -> None:
     state = torchvision.models.squeezenet1_1().state_dict()
     published = torchvision.models.SqueezeNet1_1_Weights
     monkeypatch.setattr(published, "get_state_dict", lambda *_, **__: state)

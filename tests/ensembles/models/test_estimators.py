@@ -1,6 +1,8 @@
 """An estimator's vote is its own ``predict`` on the given frame, or on what pandas reads."""
 
+import json
 import pickle
+import warnings
 from decimal import Decimal
 from functools import partial
 from pathlib import Path
@@ -252,12 +254,42 @@ def test_a_node_answers_one_record_as_the_estimator_does(kind: str) -> None:
     assert said == [0, 1, 2]
 
 
-def test_cells_on_which_it_was_not_fitted_are_named() -> None:
+@pytest.mark.filterwarnings("error::UserWarning")
+@pytest.mark.slow_after_first
+@pytest.mark.parametrize("kind", ["xgboost", "lightgbm", "plain"])
+def test_blanks_around_a_known_category_do_not_count(kind: str) -> None:
     table = pd.DataFrame({"size": 1, "place": pd.Categorical(["a", "b", None] * 8)})
-    Path("a.csv").write_text("size,place\n1,b\n1, a\n")
-    with pytest.warns(UserWarning, match="of 'place', such as ' a'|' a' in 'place' as") as said:
-        assert votes(estimator_of("xgboost").fit(table, [0, 1, 2] * 8), "a.csv") == ["1", "2"]
-    assert len(said) == 2
+    Path("a.csv").write_text("size,place\n1,b\n1, a\n1,b \n1,\n")
+    assert votes(wrapped(kind).fit(table, [0, 1, 2] * 8), "a.csv") == [*"1012"]
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("source", ["frame", "a.csv"])
+def test_a_new_category_gets_what_the_library_gives(source: str) -> None:
+    table = pd.DataFrame({"size": 1, "place": pd.Categorical(["a", "b", None] * 8)})
+    new = pd.DataFrame({"size": 1, "place": pd.Categorical([*"bza"])})
+    new.to_csv("a.csv", index=False)
+    inputs = new if source == "frame" else source
+    light, boosted = (wrapped(kind).fit(table, [0, 1, 2] * 8) for kind in ("lightgbm", "xgboost"))
+    with warnings.catch_warnings(action="ignore"):
+        assert votes(light, inputs) == predictions(light, new)
+    with pytest.raises(ValueError, match="category"):
+        boosted.predict(new)
+    with pytest.warns(UserWarning, match="no answer for 1 of 3 inputs.*'z' in 'place'"):
+        assert votes(boosted, inputs) == ["1", "None", "0"]
+
+
+@pytest.mark.slow
+def test_answers_that_were_saved_beside_a_doubt_are_not_used() -> None:
+    TABLE.to_csv("a.csv", index=False)
+    joblib.dump(wrapped("plain").fit(TABLE, range(4)), "m.joblib")
+    arrays = {**poqi.ask({"m": "m.joblib"}, "a.csv").arrays["m"]}
+    note = json.loads(str(arrays["note"]))
+    note["about"]["warnings"] = [
+        "it gets ' a' in 'place' as pandas reads it, but was fitted on 'a'"
+    ]
+    np.savez("poqi-outputs/m.npz", **arrays | {"note": json.dumps(note)})
+    assert [poqi.ask({"m": "m.joblib"}, "a.csv").cached["m"] for _ in "12"] == [0, 4]
 
 
 @pytest.mark.slow  # Runs models.

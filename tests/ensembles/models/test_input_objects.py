@@ -218,9 +218,8 @@ def test_a_named_array_that_the_models_do_not_get_has_a_warning(tmp_path: Path) 
 
 
 @pytest.mark.parametrize(
-    ("cells", "is_warned"), [(["a.png", ""], True), (["", "a.png"], True), (["a dog", ""], False)]
+    ("cells", "has_images"), [(["a.png", ""], True), (["", "a.png"], True), (["a dog", ""], False)]
 )
-def test_names_of_pictures_that_stay_texts_for_an_empty_cell_have_a_warning(cells, is_warned):
+def test_names_of_pictures_are_pictures_beside_an_empty_cell(cells, has_images):
     inputs = read([{"image": cell, "label": "dog"} for cell in cells])
-    assert [*inputs.cells] == cells
-    assert any("some cells are empty" in one for one in inputs.warnings) == is_warned
+    assert (inputs.has_images, inputs.warnings) == (has_images, ())

@@ -1,4 +1,4 @@
-"""Each array or number of an item reaches the model, is the true label, or is named in a warning.
+"""Each array or number of an item reaches the model, is the true label, or the user is told of it.
 
 The default tests have a stand-in for a network and for the loader; those marked ``torch`` have the
 real ones.  They cover ``parts``, ``label_choice``, ``item_parts``, ``input_warnings``, ``content``,
@@ -350,17 +350,16 @@ def test_the_arguments_that_a_warning_names_settle_it(arrival, library):
 
 @ANY_ARRIVAL
 @pytest.mark.parametrize("place", [1, 2])
-def test_the_warning_of_a_one_hot_array_says_what_is_taken_as_the_label(place, arrival, library):
+def test_a_one_hot_array_beside_an_unnamed_label_stops_the_run(place, arrival, library):
     columns = [IMAGE, np.eye(3)[LABEL]]
     columns.insert(place, GROUP)
     inputs = arrive(library, make_tuples(library, *columns), arrival)
     noun = "item" if arrival == "data set" else "batch"
-    result = ask(library.plain, inputs)
-    assert result.truth == GROUP.tolist()
-    assert result.said.startswith(f"model does not get {noun}[{3 - place}]; ")
-    assert result.said.endswith(
-        f"; {noun}[{place}] is taken as the true label; choose another part with label_col="
-    )
+    cause = rf"get {noun}.{3 - place}.; .* {noun}.{place}. is taken as the true label.* label_col="
+    ask("networks:plain", inputs, label_col=place)
+    for model in library.plain, library.function, "networks:plain":  # The last is cached.
+        with pytest.raises(ValueError, match=cause):
+            ask(model, inputs)
     assert "true label" not in ask(library.plain, inputs, label_col=place).said
     result = ask(library.plain, inputs, label_col=3 - place)
     assert (result.truth, "is taken" in result.said) == (None, False)
@@ -388,7 +387,9 @@ def test_named_keys_leave_the_others_out_on_purpose(arrival, library):
 @ANY_ARRIVAL
 def test_named_keys_reach_a_network_that_takes_any_keyword(arrival, library):
     inputs = arrive(library, make_dicts(library, image=IMAGE, meta=META, label=LABEL), arrival)
-    assert "does not get" in ask(library.Keywords(), inputs).said
+    with pytest.raises(ValueError, match=r"does not get .*'meta'.* usecols="):
+        ask(library.Keywords(), inputs)
+    assert not Path("poqi-outputs").exists()
     result = ask(library.Keywords(), inputs, usecols=["image", "meta"])
     assert (are_close(result.scores, library.scores(IMAGE, META)), result.said) == (True, "")
 
@@ -407,9 +408,10 @@ def test_of_two_keys_like_label_none_is_taken_or_passed(arrival, library):
 @ANY_ARRIVAL
 def test_another_key_like_label_reaches_a_network_only_by_usecols(arrival, library):
     inputs = arrive(library, make_dicts(library, image=IMAGE, labels=LABEL, label=LABEL), arrival)
-    result = ask(library.trainable, inputs, label_col="label")
+    with pytest.raises(ValueError, match=r"'labels'.; give the positions or keys"):
+        ask(library.trainable, inputs, label_col="label")
+    result = ask(library.trainable, inputs, label_col="label", usecols="image")
     assert are_close(result.scores, library.scores(IMAGE))
-    assert (result.truth, "['labels']; give the positions or keys" in result.said) == (TRUTH, True)
     result = ask(library.trainable, inputs, label_col="label", usecols=["image", "labels"])
     assert are_close(result.scores, library.scores(IMAGE, LABEL))
 
@@ -692,9 +694,9 @@ def test_images_that_are_no_tensors_need_steps(library):
 
 def test_several_images_of_bytes_and_a_command_get_their_own_advice():
     pairs = read_input_set(Items([{"left": PIXELS[0], "right": PIXELS[1]}]))
-    assert "255; to choose their range, convert" in next(warn_of_byte_images(pairs))
+    assert "255; to choose their range, convert" in next(warn_of_byte_images("m", pairs))
     token = IN_COMMAND.set(True)
-    said = next(warn_of_byte_images(read_input_set(Items(PIXELS))))
+    said = next(warn_of_byte_images("m", read_input_set(Items(PIXELS))))
     IN_COMMAND.reset(token)
     assert "with --prepare scale=255 for 0 to 1, or --prepare scale=1 for" in said
 

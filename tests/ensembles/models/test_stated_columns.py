@@ -86,13 +86,23 @@ def test_a_column_on_which_one_model_was_fitted_raises_no_doubt_for_the_others()
 
 
 @pytest.mark.slow
-def test_a_copy_of_the_labels_reaches_only_the_model_that_was_fitted_on_it() -> None:
+@pytest.mark.parametrize("form", [pd.DataFrame, np.asarray])
+def test_a_model_that_was_fitted_on_a_copy_of_the_labels_stops_the_run(form) -> None:
     table = pd.DataFrame({"age": range(40), "bmi": 1.5, "code": [3, 7] * 20})
-    tree, seen = DecisionTreeClassifier().fit(table, CLASSES * 20), []
-    models = [tree, lambda rows: seen.extend(rows) or ["no"] * len(rows)]
-    with pytest.warns(UserWarning, match="fitted on 'code', and so sees the true labels"):
-        asked = poqi.ask(models, table.assign(label=CLASSES * 20))
-    assert ({*asked.unanswered.values()}, [*seen[0]]) == ({0}, ["age", "bmi"])
+    tree, inputs = DecisionTreeClassifier().fit(form(table), CLASSES * 20), [*table]
+    table["label"] = CLASSES * 20
+    with pytest.raises(ValueError, match=r"'code', which may give the true labels.* usecols="):
+        poqi.ask([tree], table)
+    assert poqi.agree(poqi.ask([tree], table, usecols=inputs)).answers.tolist() == CLASSES * 20
+
+
+def test_a_model_that_counts_its_features_may_take_one_with_the_classes() -> None:
+    table = pd.DataFrame({"age": range(6), "before": [*"aabbba"], "label": [*"ababab"]})
+    encoder = make_column_transformer((OrdinalEncoder(), [1]), remainder="passthrough")
+    tree = make_pipeline(encoder, DecisionTreeClassifier()).fit(
+        table.to_numpy()[:, :2], [*"ababab"]
+    )
+    assert poqi.agree(poqi.ask([tree], table, classes=[*"ab"])).answers.tolist() == [*"ababab"]
 
 
 @pytest.mark.parametrize(

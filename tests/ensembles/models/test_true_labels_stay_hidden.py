@@ -59,36 +59,46 @@ def test_a_column_of_classes_is_withheld_whatever_its_name() -> None:
     assert "'mood', 'code', which gives the true labels away; to measure accuracy, use" in said
 
 
-def test_a_sloppy_copy_is_withheld_or_warned_of() -> None:
+def test_a_sloppy_copy_is_withheld_or_stops_the_run() -> None:
     table = REVIEWS.assign(label=[0, 1] * 3)
     table.loc[0, "mood"] = "Negative "
     assert received(table)[0] == [*REVIEWS["review"]]
     table.loc[0, "mood"] = "positive"
-    assert "the inputs include 'mood'" in received(table, classes=CLASSES)[1]
+    with pytest.raises(ValueError, match=r"include 'mood'.* usecols="):
+        received(table, classes=CLASSES)
+    assert received(table, classes=CLASSES, usecols=["review"]) == ([*REVIEWS["review"]], "")
+
+
+def test_without_true_labels_columns_of_classes_stop_nothing() -> None:
+    table = REVIEWS.assign(other=sorted(CLASSES * 3))
+    assert received(table, classes=CLASSES)[0] == table.to_dict("records")
 
 
 def test_columns_that_match_only_because_all_labels_differ_stay() -> None:
     table = pd.DataFrame({"q": ["a?", "b?"], "hint": ["x", "y"], "label": [0, 1]})
     assert received(table)[0][0] == {"q": "a?", "hint": "x"}
     assert received(table.assign(label_text=["no", "yes"]))[0][0] == {"q": "a?", "hint": "x"}
-    assert "include 'solution'" in received(table.assign(solution=["So 0.", "So 1."]))[1]
+    with pytest.raises(ValueError, match="include 'solution'"):
+        received(table.assign(solution=["So 0.", "So 1."]))
 
 
 @pytest.mark.slow  # Runs models.
 def test_any_column_can_be_named_and_then_counts_for_the_cache() -> None:
     with chat_server() as (api, requests):
 
-        def sent(prompt: str, table: pd.DataFrame = SUMS) -> list[str]:
+        def sent(prompt: str, table: pd.DataFrame = SUMS, **options: object) -> list[str]:
             requests.clear()
-            poqi.ask([f"chat:m@{api}"], table, label_col="answer", prompt=prompt)
+            poqi.ask([f"chat:m@{api}"], table, label_col="answer", prompt=prompt, **options)
             return sorted(request.question for request in requests)
 
         assert sent("{Sum (€)?}") == ["2+2", "3+4"]
         assert sent(r"{input} \boxed{answer} {{answer}}")[0] == r"2+2 \boxed{answer} {{answer}}"
         assert sent("{id}: {input}") == ["a: 2+2", "b: 3+4"]
         assert sent("{id}: {input}", SUMS.assign(id=["a", "c"])) == ["c: 3+4"]
-        with pytest.warns(UserWarning, match="names 'answer', so the models see the true labels"):
-            assert sent("Is {input} {answer}?")[0] == "Is 2+2 4?"
+        with pytest.raises(ValueError, match=r"the prompt names 'answer'.* usecols="):
+            sent("Is {input} {answer}?")
+        assert not requests
+        assert sent("Is {Sum (€)?} {answer}?", usecols=["Sum (€)?", "answer"])[0] == "Is 2+2 4?"
         with pytest.raises(ValueError, match=r"has \{sum\}, but there is only .*'id'"):
             sent("{sum}")
 
@@ -99,7 +109,9 @@ def test_the_first_prompt_is_printed_as_it_is_sent(capsys: pytest.CaptureFixture
     Path("true.txt").write_text("\n".join("01" * 3))
     with chat_server() as (api, requests):
         command = ["evaluate", "--inputs=a.csv", f"--model=chat:m@{api}", "--prompt=Mood?\n{input}"]
-        main(command)
+        assert (main(command), requests) == (2, [])
+        assert "--usecols" in capsys.readouterr().err
+        main([*command, "--classes=sad,glad"])
         printed = capsys.readouterr().err
         assert "for m:\n  " + requests[0].question.replace("\n", "\n  ") in printed
         assert "warning: {input} has the columns 'review', 'mood'; if one has the true" in printed
