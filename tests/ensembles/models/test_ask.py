@@ -21,6 +21,7 @@ from sklearn.linear_model import LinearRegression, LogisticRegression
 from sklearn.model_selection import FixedThresholdClassifier
 
 import poqi
+from poqi.main import main
 from tests.extensions.cluster.helpers.served_models import serving
 
 MODELS = """
@@ -446,3 +447,13 @@ def test_local_models_need_nothing_of_the_cluster() -> None:
         "assert not {'poqi_cluster', 'msgspec', 'PIL', 'torch'} & {*sys.modules}"
     )
     subprocess.run([sys.executable, "-c", program], check=True, capture_output=True)
+
+
+@pytest.mark.slow  # Runs models.
+def test_a_page_shows_no_inputs_that_were_not_answered() -> None:
+    poqi.ask({"a": "zoo:length", "b": lambda texts: np.eye(3)[[0] * len(texts)]}, ["apple", "pear"])
+    for texts, is_shown in (["apple", "pear"], True), (["melon", "plum"], False):
+        Path("in.txt").write_text("\n".join(texts))
+        command = f"evaluate --outputs poqi-outputs --inputs in.txt --html {is_shown}.html"
+        assert main(command.split()) == 0
+        assert (texts[0] in Path(f"{is_shown}.html").read_text()) == is_shown

@@ -269,7 +269,7 @@ def test_a_new_category_gets_what_the_library_gives(source: str) -> None:
     table = pd.DataFrame({"size": 1, "place": pd.Categorical(["a", "b", None] * 8)})
     new = pd.DataFrame({"size": 1, "place": pd.Categorical([*"bza"])})
     new.to_csv("a.csv", index=False)
-    inputs = new if source == "frame" else source
+    inputs = new.astype({"place": str}) if source == "frame" else source
     light, boosted = (wrapped(kind).fit(table, [0, 1, 2] * 8) for kind in ("lightgbm", "xgboost"))
     with warnings.catch_warnings(action="ignore"):
         assert votes(light, inputs) == predictions(light, new)

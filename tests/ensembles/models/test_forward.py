@@ -76,7 +76,13 @@ def test_several_keys_must_be_usual_or_enough_for_a_call():
 
 @pytest.mark.parametrize(
     ("forward", "expected"),
-    [(lambda x: 0, False), (lambda x, *, mask=None: 0, True), (lambda *parts: 0, True)],
+    [
+        (lambda x: 0, False),
+        (lambda x, flag=False: 0, False),
+        (lambda x, *, mask=None: 0, True),
+        (lambda *parts: 0, True),
+        (lambda x, **others: 0, True),
+    ],
 )
-def test_a_network_takes_more_if_it_has_a_further_parameter_of_any_kind(forward, expected):
+def test_a_network_takes_more_if_it_has_a_further_parameter_that_is_no_flag(forward, expected):
     assert ForwardSignature(forward).takes_more_than(1) == expected

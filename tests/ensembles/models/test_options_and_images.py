@@ -41,9 +41,8 @@ def function(inputs): return [repr(one) for one in inputs]
 
 
 def scores_of(model: object, inputs: object = IMAGES, **options: object) -> np.ndarray:
-    """Run a model, which may warn only that the small images are enlarged."""
+    """Run a model, which must not warn."""
     with warnings.catch_warnings(action="error", category=UserWarning):
-        warnings.filterwarnings("ignore", "m: it gets images enlarged")
         return poqi.ask({"m": model}, inputs, **options).arrays["m"]["scores"]
 
 
@@ -178,8 +177,10 @@ def test_torch_and_onnx_get_the_same_numbers_at_full_depth(kind: type) -> None:
     np.testing.assert_allclose(found[0], grey[0].ravel(), atol=1e-2)
     save_echo("grey.onnx", "1, 6, 9")
     np.testing.assert_array_equal(scores_of("grey.onnx?scale=1", "grey.png")[0], grey[0].ravel())
-    with pytest.warns(UserWarning, match="gets pixels unscaled"):
+    with pytest.raises(ValueError, match="scale=255"):
         poqi.ask(["grey.onnx"], torch.tensor(grey[:, None]))
+    found = scores_of("grey.onnx?scale=1", torch.tensor(grey[:, None]))
+    np.testing.assert_array_equal(found[0], grey[0].ravel())
 
 
 def test_a_file_keeps_its_16_bit_colours() -> None:

@@ -12,6 +12,7 @@ import runpy
 import sys
 import warnings
 from collections import namedtuple
+from functools import partial
 from itertools import permutations
 from pathlib import Path
 from types import SimpleNamespace
@@ -251,6 +252,15 @@ class Draw:
             return f"[{self.names.index(name)}]" in said
         return f"['{name}']" in said or f".{name}" in said
 
+    def has_unused_room(self):
+        """Return whether a part is left out although the network could take another."""
+        numeric, taken = {*self.further} - {"path"}, {*TAKES[self.model]}
+        if self.has_keys:
+            return bool(numeric - taken and taken - numeric)
+        if self.model == "optional" and "meta" in numeric:  # It goes by position.
+            return len(numeric) > 1
+        return bool(numeric and taken)
+
     def check(self, result):
         """Demand the scores of the user's loop, in which the model gets what no warning names."""
         about = str((self.container, self.arrival, self.model, self.names, result.said))
@@ -278,9 +288,12 @@ def test_a_further_part_is_used_or_named(container, arrival, library):
     place = 6 * ARRIVALS.index(arrival) + CONTAINERS.index(container)
     for seed in seed_range(ci=2, soak=25):
         draw = Draw(24 * seed + place, library)
-        results = [
-            ask(f"networks:{draw.model}", draw.make_inputs(), cache=f"cache{seed}") for _ in "12"
-        ]
+        run = partial(ask, f"networks:{draw.model}", cache=f"cache{seed}")
+        if draw.has_unused_room():
+            with pytest.raises(ValueError, match=r"does not get .* usecols="):
+                run(draw.make_inputs())
+            continue
+        results = [run(draw.make_inputs()) for _ in "12"]
         draw.check(results[0])
         draw.check(results[1])
         assert [result.cached for result in results] == [0, COUNT]
@@ -398,20 +411,20 @@ def test_named_keys_reach_a_network_that_takes_any_keyword(arrival, library):
 def test_of_two_keys_like_label_none_is_taken_or_passed(arrival, library):
     beside = zip(make_dicts(library, image=IMAGE, labels=LABEL), GROUP.tolist(), strict=True)
     for items in make_dicts(library, image=IMAGE, labels=LABEL, target=GROUP), list(beside):
-        result = ask(library.trainable, arrive(library, items, arrival))
+        model = library.trainable if isinstance(items[0], dict) else library.plain
+        result = ask(model, arrive(library, items, arrival))
         assert (result.truth, "can each be the true label" in result.said) == (None, True)
         assert are_close(result.scores, library.scores(IMAGE))
-        result = ask(library.trainable, arrive(library, items, arrival), label_col="labels")
+        result = ask(model, arrive(library, items, arrival), label_col="labels")
         assert (result.truth, are_close(result.scores, library.scores(IMAGE))) == (TRUTH, True)
 
 
 @ANY_ARRIVAL
 def test_another_key_like_label_reaches_a_network_only_by_usecols(arrival, library):
     inputs = arrive(library, make_dicts(library, image=IMAGE, labels=LABEL, label=LABEL), arrival)
-    with pytest.raises(ValueError, match=r"'labels'.; give the positions or keys"):
-        ask(library.trainable, inputs, label_col="label")
-    result = ask(library.trainable, inputs, label_col="label", usecols="image")
+    result = ask(library.trainable, inputs, label_col="label")
     assert are_close(result.scores, library.scores(IMAGE))
+    assert (result.truth, "['labels']; give the positions or keys" in result.said) == (TRUTH, True)
     result = ask(library.trainable, inputs, label_col="label", usecols=["image", "labels"])
     assert are_close(result.scores, library.scores(IMAGE, LABEL))
 
@@ -569,6 +582,15 @@ def test_a_network_with_one_parameter_gets_no_warning_about_an_index(library):
     assert ask(library.plain, Items(make_tuples(library, IMAGE, LABEL, INDEX))).said == ""
 
 
+def test_a_flag_is_no_room_for_a_part(library):
+    class Flagged(library.Base):
+        def forward(self, x, with_features=False):
+            return library.scores(x)
+
+    items = make_dicts(library, image=IMAGE, meta=META, label=LABEL)
+    assert are_close(ask(Flagged(), Items(items)).scores, library.scores(IMAGE))
+
+
 def test_usecols_can_be_none():
     assert ask(lambda rows: rows, META, usecols=None).scores.shape == META.shape
 
@@ -616,6 +638,7 @@ def test_stored_answers_do_not_count_if_they_may_have_lacked_a_key(model, librar
     inputs = Items(make_dicts(library, image=IMAGE, meta=META, label=LABEL))
     with monkeypatch.context() as release_0_11:
         release_0_11.setattr(ItemParts, "select_keyed", lambda *_: [])
+        release_0_11.setattr(ForwardSignature, "takes_more_than", lambda *_: False)
         ask(f"networks:{model}", inputs)
     forget_in_note()
     result = ask(f"networks:{model}", inputs)
@@ -713,12 +736,13 @@ def test_a_pillow_image_is_prepared_beside_the_other_keys(container, library):
     assert "does not get item['meta']" in ask(library.function, container(items)).said
 
 
-def test_records_of_python_with_two_labels_have_none_and_a_function_gets_them_whole():
+def test_records_of_python_with_two_labels_give_neither_to_a_function():
     rows = zip(META.tolist(), TRUTH, GROUP.tolist(), strict=True)
     records = [{"x": row, "label": label, "target": group} for row, label, group in rows]
-    result = ask(lambda rows: [len(row["x"]) for row in rows], Records(records))
-    assert result.truth is None
-    assert "item['target'] and item['label'] can each be the true label" in result.said
+    with pytest.raises(ValueError, match=r"the inputs include 'label'.* usecols="):
+        ask(lambda rows: [len(row["x"]) for row in rows], Records(records))
+    result = ask(lambda rows: [0] * len(rows), Records(records), usecols="x", label_col="label")
+    assert result.truth == TRUTH
 
 
 class Fetching(Items):

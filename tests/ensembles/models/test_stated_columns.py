@@ -36,6 +36,15 @@ def patients(seed: int) -> tuple[pd.DataFrame, np.ndarray]:
     return table.assign(**{name: odd})[random.permutation(["age", "bmi", name])], ill
 
 
+def ask_unless_it_leaks(model: object, table: pd.DataFrame, truth, **options) -> poqi.AskedModels:
+    """Ask about a.csv; a column of the ``table`` that equals the ``truth`` needs ``usecols``."""
+    if truth is not None and any([*table[name]] == [*truth] for name in table):
+        with pytest.raises(ValueError, match=r"give the true labels away.* usecols="):
+            poqi.ask([model], "a.csv", classes=CLASSES, **options)
+        options["usecols"] = [*table]
+    return poqi.ask([model], "a.csv", classes=CLASSES, **options)
+
+
 @pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("seed", range(14))
 def test_an_estimator_gets_the_columns_on_which_it_was_fitted(seed: int) -> None:
@@ -48,7 +57,8 @@ def test_an_estimator_gets_the_columns_on_which_it_was_fitted(seed: int) -> None
     Path("mine.py").write_text("import joblib\ntree = joblib.load('tree.joblib')")
     (table.assign(label=ill) if seed % 2 else table).to_csv("a.csv", index=False)
     for _ in range(2):  # The second run takes the columns from the cache.
-        asked = poqi.ask([[tree, "tree.joblib", "mine:tree"][seed % 3]], "a.csv", classes=CLASSES)
+        model = [tree, "tree.joblib", "mine:tree"][seed % 3]
+        asked = ask_unless_it_leaks(model, table, ill if seed % 2 else None)
         assert poqi.agree(asked).answers.tolist() == tree.predict(table).tolist()
         assert asked.truth == (ill.tolist() if seed % 2 else None)
 
@@ -61,7 +71,10 @@ def test_a_prompt_gets_the_columns_that_it_names(seed: int) -> None:
     prompt = " ".join(f"{{{name}}}" for name in table)
     with chat_server() as (api, requests), warnings.catch_warnings(record=True) as said:
         warnings.simplefilter("always")
-        poqi.ask([f"chat:m@{api}"], "a.csv", classes=CLASSES, prompt=prompt)
+        # Without another, a column of classes with such a name has the true labels.
+        called = table.head(6).filter(["y", "class", "category", "target"])
+        truth = ill[:6] if seed % 2 else next((called[name] for name in called), None)
+        ask_unless_it_leaks(f"chat:m@{api}", table.head(6), truth, prompt=prompt)
     rows = table.head(6).to_dict("records")
     assert {one.question for one in requests} == {prompt.format(**row) for row in rows}
     assert not any("no model gets" in str(one.message) for one in said)
@@ -159,5 +172,5 @@ def test_a_whole_row_is_json_with_the_written_digits(name: str) -> None:
     Path("a.csv").write_text("version, phone, price, note\n3.10, +49, , a b\n3.9, +1, 7, c\n")
     Path("a.jsonl").write_text(f"{row}\n")
     with chat_server() as (api, requests):
-        poqi.ask([f"chat:m@{api}"], name, prompt="{input}")
+        poqi.ask([f"chat:m@{api}"], name, prompt="{input}", classes=CLASSES)
     assert requests[0].question == row

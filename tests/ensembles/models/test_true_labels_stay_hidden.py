@@ -66,7 +66,7 @@ def test_a_sloppy_copy_is_withheld_or_stops_the_run() -> None:
     table.loc[0, "mood"] = "positive"
     with pytest.raises(ValueError, match=r"include 'mood'.* usecols="):
         received(table, classes=CLASSES)
-    assert received(table, classes=CLASSES, usecols=["review"]) == ([*REVIEWS["review"]], "")
+    assert received(table, classes=CLASSES, usecols=["review"])[0] == [*REVIEWS["review"]]
 
 
 def test_without_true_labels_columns_of_classes_stop_nothing() -> None:

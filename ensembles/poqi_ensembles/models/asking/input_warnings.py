@@ -44,11 +44,13 @@ def warn_of_left_out(
         yield f"{cause}; it does not take all that {setting('usecols')} names"
         return
     cause += f"; give the positions or keys of all its inputs with {setting('usecols')}"
-    is_doubt = takes_more and not {*left_out} <= {*parts.indices}
+    is_doubt = takes_more and any(
+        part not in parts.indices and not part.is_called_label for part in left_out
+    )
     if not inputs.truth:
         cause += f", and that of a true label with {setting('label_col')}"
     elif label := parts.unnamed_label:
-        is_doubt |= not {*left_out}.isdisjoint(parts.marks)
+        is_doubt |= not {*left_out}.isdisjoint(parts.one_hot)
         cause += (
             f"; {label.text} is taken as the true label; confirm it or choose another part with "
             f"{setting('label_col')}"

@@ -54,7 +54,7 @@ class ItemParts(NamedTuple):
         values: the parts of each input, or of its whole batch; empty if none is ``keyed``.
         unnamed_label: the part taken as the true label, unless its key or the user says it is one.
         indices: those of ``numeric`` that have another whole number for each input.
-        marks: beside an ``unnamed_label``, those that are rows of 0 and 1, as one-hot labels are.
+        one_hot: beside an ``unnamed_label``, those of ``numeric`` that can be one-hot labels.
     """
 
     arguments: Arguments
@@ -64,7 +64,7 @@ class ItemParts(NamedTuple):
     values: Sequence[PartValues] = ()
     unnamed_label: ItemPart | None = None
     indices: Sequence[ItemPart] = ()
-    marks: Sequence[ItemPart] = ()
+    one_hot: Sequence[ItemPart] = ()
 
     def select_keyed(self, parameters: Collection[str]) -> list[ItemPart]:
         """Return the spare parts that a network with these parameters gets."""

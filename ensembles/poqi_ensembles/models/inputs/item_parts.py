@@ -81,18 +81,19 @@ def describe_parts(
     is_named = label_col is not None or any(part.is_called_label for part in labels)
     unnamed_label = None if is_named else next(iter(labels), None)
     indices = [part for part in numeric if _is_index([row.get(part) for row in rows])]
-    axes = 2 if isinstance(content.inputs[0], BatchRow) else 1
     rivals = [] if unnamed_label is None else numeric
-    marks = [part for part in rivals if all(_has_marks(row.get(part), axes) for row in rows)]
+    one_hot = [part for part in rivals if all(_is_one_hot(row.get(part)) for row in rows)]
     return ItemParts(
-        arguments, usual, numeric, keyed, rows if keyed else (), unnamed_label, indices, marks
+        arguments, usual, numeric, keyed, rows if keyed else (), unnamed_label, indices, one_hot
     )
 
 
-def _has_marks(value: object, axes: int) -> bool:
-    """Return whether a value is an array of only 0 and 1, with so many ``axes``."""
+def _is_one_hot(value: object) -> bool:
+    """Return whether a value is a row of 0 with a single 1, or a batch of such rows."""
     cells = plain(value) if is_tensor(value) else value
-    return isinstance(cells, np.ndarray) and cells.ndim == axes and {*cells.flat} <= {0, 1}
+    if not isinstance(cells, np.ndarray) or cells.ndim not in (1, 2) or cells.shape[-1] < 2:
+        return False
+    return bool(((cells == 1).sum(-1) == 1).all() and ((cells != 0).sum(-1) == 1).all())
 
 
 def _is_index(values: Sequence[object]) -> bool:

@@ -11,6 +11,8 @@ from poqi_runner.errors import setting
 
 _BY_NAME = (Parameter.POSITIONAL_OR_KEYWORD, Parameter.KEYWORD_ONLY)
 
+_SINGLE = (Parameter.POSITIONAL_ONLY, *_BY_NAME)
+
 
 class ForwardSignature:
     """The parameters of a network's ``forward``."""
@@ -27,8 +29,15 @@ class ForwardSignature:
         return tuple(parameter.name for parameter in parameters if parameter.kind in _BY_NAME)
 
     def takes_more_than(self, count: int) -> bool:
-        """Return whether the network can take further arguments beside ``count`` of them."""
-        return len(self.parameters) > count or self._takes(NetworkCall((None,) * (count + 1)))
+        """Return whether the network can take further inputs beside ``count`` of them.
+
+        A parameter with another default than None, such as a flag, is no input.
+        """
+        if self._signature is None:
+            return True
+        parameters = self._signature.parameters.values()
+        inputs = [one for one in parameters if one.default is None or one.default is one.empty]
+        return len(inputs) > count or any(one.kind not in _SINGLE for one in parameters)
 
     def check_keys(self, keys: Collection[str]) -> None:
         """Check that a dict with these keys has one input, the usual ones, or the parameters.
