@@ -152,14 +152,39 @@ def stored_by_0_6(file: str, model: str, prompt: str, said: dict[str, str]) -> N
 
 
 @pytest.mark.slow
-def test_replies_without_their_prompts_are_asked_for_again_and_still_open() -> None:
+def test_an_old_cache_survives_a_trial_with_another_prompt() -> None:
+    with chat_server(echo) as (api, requests):
+        stored_by_0_6("m.npz", f"chat:m@{api}", "{input}", {"text a": "paid a"})
+        stored_by_0_6(".m.earlier", f"chat:m@{api}", "{input}", {"text b": "paid b"})
+        assert answers(f"chat:m@{api}", ["a"], "Try {input}") == ["m got Try a"]
+        assert answers(f"chat:m@{api}", ["b", "a"]) == ["paid b", "paid a"]
+    assert len(requests) == 1
+
+
+@pytest.mark.slow
+def test_an_old_reply_to_a_rewritten_cell_does_not_count() -> None:
+    Path("a.jsonl").write_text('{"v": 3.9}\n{"v": 3.10}\n')
+    with chat_server(echo) as (api, _):
+        stored_by_0_6("m.npz", f"chat:m@{api}", "{v}", {'{"v": 3.9}': "paid", '{"v": 3.1}': "paid"})
+        assert answers(f"chat:m@{api}", "a.jsonl", "{v}") == ["paid", "m got 3.10"]
+
+
+def test_an_old_reply_to_a_trimmed_cell_counts() -> None:
+    Path("a.csv").write_text("text,label\ngood film ,1\nbad film ,0\n")
+    with chat_server(echo) as (api, _):
+        stored_by_0_6("m.npz", f"chat:m@{api}", "{input}!", {"text good film": "paid"})
+        assert answers(f"chat:m@{api}", "a.csv", "{input}!") == ["paid", "m got bad film !"]
+
+
+@pytest.mark.slow
+def test_an_old_file_still_opens_after_a_run_with_another_prompt() -> None:
     with chat_server(echo) as (api, _):
         stored_by_0_6("m.npz", f"chat:m@{api}", "{input}", {"text a": "paid a", "text c": "paid c"})
         stored_by_0_6(".m.earlier", f"chat:m@{api}", "{input}", {"text b": "paid b"})
         stored = [Path("poqi-outputs", file).read_bytes() for file in ("m.npz", ".m.earlier")]
         for _ in range(2):
-            assert answers(f"chat:m@{api}", ["b", "a"]) == ["m got b", "m got a"]
+            assert answers(f"chat:m@{api}", ["b", "a"], "{input}!") == ["m got b!", "m got a!"]
     copies = {file.read_bytes(): file for file in Path("poqi-outputs").glob(".m.*.npz")}
     assert copies.keys() == {*stored}
     assert poqi.agree([copies[stored[0]]]).answers.tolist() == ["paid a", "paid c"]
-    assert poqi.agree("poqi-outputs").answers.tolist() == ["m got b", "m got a"]
+    assert poqi.agree("poqi-outputs").answers.tolist() == ["m got b!", "m got a!"]

@@ -4,6 +4,7 @@ import json
 import socket
 import time
 import warnings
+from collections import Counter
 from pathlib import Path
 from threading import Lock
 
@@ -170,6 +171,22 @@ def test_only_its_code_tells_an_account_without_credit_from_a_busy_server() -> N
         with pytest.raises(ValueError, match="429 Check your plan"):
             answers(f"chat:poor@{api}", ["one"])
         assert len(requests) == 1
+
+
+@pytest.mark.slow
+def test_answers_of_release_0_5_stay_except_the_empty_ones() -> None:
+    with chat_server(lambda asked: reply(asked.question.strip("-"), "m")) as (api, requests):
+        with pytest.warns(UserWarning, match="the reply is empty"):
+            answers(f"chat:m@{api}?seconds=5", ["a", "-"])
+        arrays = {**np.load("poqi-outputs/m.npz")}
+        note = json.loads(str(arrays["note"]))
+        note["about"] = {"kind": "texts", "served_as": "m fp_1"}
+        np.savez("poqi-outputs/m.npz", **arrays | {"note": np.array(json.dumps(note))})
+        next(Path("poqi-outputs").glob(".replies-*")).unlink()
+        for _ in range(2):
+            with pytest.warns(UserWarning, match="the reply is empty"):
+                answers(f"chat:m@{api}", ["a", "-"])
+        assert Counter(request.question for request in requests) == {"a": 1, "-": 2}
 
 
 @pytest.mark.slow

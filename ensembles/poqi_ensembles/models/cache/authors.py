@@ -25,6 +25,10 @@ def rival_of(author: Author, about: Note) -> str:
     assert isinstance(known, dict)
     if not author.answered:
         return ""
+    # A note of release 0.5 has only the last reply's model, followed by its fingerprint.
+    earlier = "" if known else str(about.get("served_as", ""))
+    if earlier and not f"{earlier} ".startswith(f"{author.answered} "):
+        return earlier
     first = str(known.setdefault(author.asked, author.answered))
     return "" if first == author.answered else first
 

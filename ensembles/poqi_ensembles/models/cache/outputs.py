@@ -19,6 +19,7 @@ import numpy as np
 from poqi_common.fileio import replacing
 from poqi_core.version import format_fields
 from poqi_ensembles.formats.table import column_of_text
+from poqi_ensembles.models.cache.authors import AUTHORS
 from poqi_ensembles.models.cache.reads import Dependencies
 from poqi_ensembles.models.estimators.estimator import class_text
 from poqi_ensembles.models.inputs.input_set import InputSet
@@ -112,8 +113,9 @@ class CachedAnswers:
                 is_current = arrays.pop("classes").tolist() == self._classes
             else:
                 is_current = not self._lacks_classes(arrays)
-            self.answers |= answers_in(arrays, keys_in(arrays))
-            self.about |= about_in(note)
+            about = about_in(note)
+            self.answers |= answers_in(arrays, about, keys_in(arrays))
+            self.about |= about
             if file == self.path:
                 is_current &= note["model"] == self._identity
                 self._stored = saved
@@ -277,7 +279,9 @@ def note_in(arrays: Mapping[str, AnyArray]) -> Note:
     return {**json.loads(str(arrays["note"]))}
 
 
-def answers_in(arrays: Mapping[str, AnyArray], keys: Sequence[bytes]) -> dict[bytes, Said]:
+def answers_in(
+    arrays: Mapping[str, AnyArray], about: Note, keys: Sequence[bytes]
+) -> dict[bytes, Said]:
     """Return the answers of an outputs file, by the ``keys`` of its rows."""
     said: list[Said]
     values = unpacked(arrays)["scores" if "scores" in arrays else "answers"]
@@ -285,7 +289,11 @@ def answers_in(arrays: Mapping[str, AnyArray], keys: Sequence[bytes]) -> dict[by
         said = rows_of(values, tuple(arrays["classes"].tolist() if "classes" in arrays else ()))
     else:
         said = [None if one == "" or one != one else one for one in values.tolist()]
-    return {key: answer for key, answer in zip(keys, said, strict=True) if key != UNANSWERED}
+    pairs = [*zip(keys, said, strict=True)]
+    if about.get("kind") == "texts" and AUTHORS not in about:
+        # In a file without authors, an empty reply may be an error with the status 200.
+        pairs = [(key, answer) for key, answer in pairs if answer is not None]
+    return {one: answer for one, answer in pairs if one != UNANSWERED}
 
 
 def unpacked(arrays: Mapping[str, AnyArray]) -> dict[str, AnyArray]:

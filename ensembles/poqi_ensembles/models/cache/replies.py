@@ -7,7 +7,7 @@ grows.  Each line is a JSON object with:
 - ``alias``: that voter's alias, or ""; it also holds for the voter's lines above that have none;
 - ``about``: the model that the replies name, and warnings;
 - ``replies``: the hash of each prompt as it was sent, in hex -> the reply;
-- ``by_input``: true if the keys are not of prompts, as for replies from before release 0.7;
+- ``by_input``: true if the keys are those of :func:`_former_key` instead;
 - ``fresh``: true if the lines above with this alias no longer count.
 
 The outputs file is written from the log, and has the replies to one prompt only.
@@ -19,6 +19,7 @@ import re
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from copy import deepcopy
+from dataclasses import replace
 from pathlib import Path
 from typing import NamedTuple, cast
 from zipfile import BadZipFile
@@ -27,9 +28,11 @@ import numpy as np
 
 from poqi_common.fileio import replacing, write_file
 from poqi_core.version import format_fields
+from poqi_ensembles.formats.table import cleaned
 from poqi_ensembles.models.cache.authors import AUTHORS, rival_of
 from poqi_ensembles.models.cache.outputs import (
     REQUESTS,
+    UNANSWERED,
     CachedAnswers,
     Said,
     about_in,
@@ -47,6 +50,7 @@ from poqi_ensembles.models.inputs.prompts import filled
 from poqi_ensembles.models.model import Author
 from poqi_ensembles.models.names import (
     ModelAddress,
+    address_of,
     alias_of,
     digest_of_request,
     file_name_for,
@@ -102,6 +106,9 @@ class CachedReplies(CachedAnswers):
         self._entries: list[_Entry] = []
         self._logged: set[bytes] = set()
         self._logged_about: Note = {}
+        self._requests: list[bytes] = []
+        self._former_keys: dict[bytes, bytes] = {}
+        """Request -> the key under which an earlier release has stored its reply."""
         self._is_fresh = False
         super().__init__(path, identity, classes, Dependencies({}))
 
@@ -121,7 +128,7 @@ class CachedReplies(CachedAnswers):
             is_own = entry.voter == self.path.stem
             unknown = self._alias if is_own else ""
             has_alias = (unknown if entry.alias is None else entry.alias) == self._alias
-            if not has_alias or entry.by_input or not (entry.replies or entry.about):
+            if not has_alias or not (entry.replies or entry.about):
                 continue
             if entry.fresh:
                 own, others = [] if is_own else own, []
@@ -140,22 +147,47 @@ class CachedReplies(CachedAnswers):
             if not any(rival_of(author, deepcopy(entry.about)) for author in authors):
                 self.answers.update(entry.replies)
         self._logged = {*self.answers}
+        self._take_former_replies()
+
+    def _take_former_replies(self) -> None:
+        for request, key in self._former_keys.items():
+            if key in self.answers:
+                self.answers.setdefault(request, self.answers[key])
 
     def keys_for(self, inputs: InputSet) -> Sequence[bytes]:
         """Return the hash of each input's prompt."""
         texts = (self._text(inputs, position) for position in range(len(inputs)))
-        requests = [
+        self._requests = [
             content if text is None else _key_of(text, self._system)
             for text, content in zip(texts, inputs.hashes, strict=True)
         ]
-        if any(request in self.answers for request in requests):
+        is_complete = all(request in self.answers for request in self._requests)
+        if not is_complete and any(entry.by_input for entry in self._entries):
+            self._former_keys = dict(self._keys_of_earlier_releases(inputs))
+            self._take_former_replies()
+        if any(request in self.answers for request in self._requests):
             self.change = ""
-        return requests
+        return self._requests
 
     def _text(self, inputs: InputSet, position: int) -> str | None:
         with suppress(DataError):  # The model will be told why this input has no prompt.
             return filled(self._prompt, inputs.row(position), self._classes)
         return None
+
+    def _keys_of_earlier_releases(self, inputs: InputSet) -> Iterator[tuple[bytes, bytes]]:
+        """Yield the request of each input, with the key under which releases up to 0.6 have it.
+
+        They have rewritten numbers, and such a reply is to another question.  They have also
+        trimmed cells, which is not worth paying for again.
+        """
+        converted = replace(inputs, written=())
+        # In a key of release 0.5, a prompt has only the columns of the input itself.
+        for view in (replace(converted, columns={}, prompted=()), converted):
+            for position, content in enumerate(view.hashes):
+                if (key := _former_key(self._model, content)) in self.answers:
+                    sent, now = self._text(view, position), self._text(inputs, position)
+                    if sent and now and _without_blanks(sent) == _without_blanks(now):
+                        yield self._requests[position], key
 
     def forget(self) -> None:
         """Drop all replies, also those to other prompts, as soon as a new one is saved."""
@@ -186,7 +218,7 @@ class CachedReplies(CachedAnswers):
         if new or (self.answers and _logged_part(self.about) != self._logged_about):
             self._write_line(new)
         if self._saved:  # A file of release 0.7 may have the replies of another alias.
-            saved = answers_in(self._saved, keys_in(self._saved))
+            saved = answers_in(self._saved, self.about, keys_in(self._saved))
             self._saved = self._saved if saved.items() <= self.answers.items() else None
         return super().save(inputs, keys)
 
@@ -204,8 +236,9 @@ class CachedReplies(CachedAnswers):
 def keep_replies(path: Path) -> None:
     """Put what only a chat model's outputs file has into its log, before the file is replaced.
 
-    The log lacks the replies if the file was copied alone, and the alias if release 0.7 has written
-    it.  A file from before 0.7 does not say which prompts were sent, and is kept as a hidden copy.
+    The log lacks the replies if a release before 0.7 has written the file, or if it was copied
+    alone.  It lacks the alias if release 0.7 has written it.  A file from before 0.7 does not say
+    which prompts were sent, so not all of its replies may be found; it also gets a hidden copy.
 
     Raises:
         DataError: a file cannot be read or written.
@@ -213,17 +246,21 @@ def keep_replies(path: Path) -> None:
     for file in filter(_chat_model_in, (earlier_file(path), path)):
         note, arrays = read_outputs(file)
         model, about = cast("Note", note["model"]), about_in(note)
-        answers = answers_in(arrays, keys_in(arrays))
-        if answers and "keys" not in arrays and REQUESTS not in about:
+        keys, by_input = keys_in(arrays), "keys" not in arrays and REQUESTS not in about
+        if by_input and {*keys} != {UNANSWERED}:
             _keep_copy(file, path.stem)
-            continue
+        if "keys" not in arrays and "system" in address_of(str(model["name"])).options:
+            continue  # With this option, a file without keys answers another request.
+        if by_input:
+            keys = [key if key == UNANSWERED else _former_key(model, key) for key in keys]
         log, alias = _log_of(path.parent, model), alias_of(str(model["name"]))
         entries = [*_entries_in(log)]
         # In a file of release 0.7, a reply that the log has for another alias is that one's.
         own = [one for one in entries if REQUESTS in about or one.alias in (alias, None)]
         known = {key for entry in own for key in entry.replies}
+        answers = answers_in(arrays, about, keys)
         if new := {key: said for key, said in answers.items() if key not in known}:
-            _append(log, _Entry(path.stem, alias, _logged_part(about), new))
+            _append(log, _Entry(path.stem, alias, _logged_part(about), new, by_input))
         elif [one.alias for one in entries if one.voter == path.stem][-1:] == [None]:
             with suppress(DataError):  # In a folder that is only read, the file stays too.
                 _append(log, _Entry(path.stem, alias, {}, {}))
@@ -285,6 +322,15 @@ def _chat_model_in(file: Path) -> Note:
 
 def _key_of(prompt: str, system: str) -> bytes:
     return hash_of(["prompt", prompt, system] if system else ["prompt", prompt])
+
+
+def _without_blanks(prompt: str) -> str:
+    return "".join(cleaned(prompt).split())
+
+
+def _former_key(model: Note, content: bytes) -> bytes:
+    """Return the key of a reply of releases up to 0.6, which know its template and its input."""
+    return hash_of(["input", model.get("digest"), model.get("classes"), content.hex()])
 
 
 def _logged_part(about: Note) -> Note:
