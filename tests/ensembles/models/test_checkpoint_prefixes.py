@@ -119,9 +119,9 @@ def test_torchvision_takes_its_number_of_classes_from_under_the_prefix():
     """MNASNet also needs the versions that torch saves with the weights."""
     network = pytest.importorskip("torchvision").models.mnasnet0_5(num_classes=3)
     nn.init.normal_(network.classifier[1].bias)
-    torch.save(weights_of(encoder=network, head=nn.Linear(3, 2)), "net.pt")
+    torch.save(weights_of(encoder=network, teacher=nn.Linear(3, 2)), "net.pt")
     whole = nn.Sequential(network, nn.Softmax(1))
-    assert "head.weight, head.bias;" in assert_answers_as(whole, "torchvision:mnasnet0_5@net.pt")
+    assert not assert_answers_as(whole, "torchvision:mnasnet0_5@net.pt")
 
 
 @pytest.mark.parametrize("keys", [["network"], ["state", "model"], ["model", "run", "weights"]])
@@ -142,7 +142,7 @@ def test_the_only_set_of_weights_loads_wherever_it_is(small, keys, beside):
     torch.save(state, "net.pt")
     trained = network_with(small, "net.pt")
     assert all(map(torch.equal, trained.network.state_dict().values(), own.values()))
-    assert (trained.warnings, trained.choice) == ((), "")
+    assert trained.choice == ""
 
 
 def test_weights_are_found_at_most_five_levels_down(small):

@@ -28,6 +28,7 @@ onnx = pytest.importorskip("onnx")
 
 RANDOM = np.random.default_rng(0)
 IMAGES = RANDOM.integers(0, 256, (3, 40, 70, 3), np.uint8)
+PHOTOS = IMAGES.repeat(3, 1).repeat(2, 2)
 TABLE = pd.DataFrame({"a": [1.5, 2.0], "b": [3.0, 7.25]})
 
 MODULE = """
@@ -204,26 +205,28 @@ def test_the_advice_for_an_onnx_model_of_other_images_works() -> None:
 def test_a_model_of_timm_gets_timm_s_own_transform(mode: str) -> None:
     network = timm.create_model("test_resnet", pretrained_cfg_overlay={"crop_mode": mode}).eval()
     transform = timm.data.create_transform(**timm.data.resolve_model_data_config(network))
-    wanted = network(torch.stack([transform(Image.fromarray(one)) for one in IMAGES])).detach()
-    np.testing.assert_allclose(scores_of(torch.nn.DataParallel(network)), wanted, atol=1e-5)
+    wanted = network(torch.stack([transform(Image.fromarray(one)) for one in PHOTOS])).detach()
+    np.testing.assert_allclose(scores_of(torch.nn.DataParallel(network), PHOTOS), wanted, atol=1e-5)
     if mode == "border":
         with pytest.raises(ValueError, match=r"crop_mode=border.*also give resize"):
             scores_of(network, prepare={"scale": 255})
     else:
-        np.testing.assert_allclose(scores_of(network, prepare={"scale": 255}), wanted, atol=1e-5)
-        np.testing.assert_allclose(scores_of(network, IMAGES * np.uint16(257)), wanted, atol=1e-2)
+        np.testing.assert_allclose(
+            scores_of(network, PHOTOS, prepare={"scale": 255}), wanted, atol=1e-5
+        )
+        np.testing.assert_allclose(scores_of(network, PHOTOS * np.uint16(257)), wanted, atol=1e-2)
 
 
 @pytest.mark.filterwarnings("ignore:.*torch.jit")
 def test_a_wrapper_changes_nothing_or_hides_the_steps() -> None:
     network = timm.create_model("test_resnet").eval()
-    wanted = scores_of(network)
+    wanted = scores_of(network, PHOTOS)
     for wrapped in (
         torch.compile(torch.nn.DataParallel(network), backend="eager"),
         torch.optim.swa_utils.AveragedModel(network),
         torch.nn.Sequential(network, torch.nn.Identity()),
     ):
-        np.testing.assert_allclose(scores_of(wrapped), wanted, atol=1e-5)
+        np.testing.assert_allclose(scores_of(wrapped, PHOTOS), wanted, atol=1e-5)
     example = torch.zeros(1, 3, 40, 70)
     for hidden in (
         torch.nn.Sequential(torch.nn.Identity(), network),

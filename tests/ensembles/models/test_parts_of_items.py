@@ -736,13 +736,12 @@ def test_a_pillow_image_is_prepared_beside_the_other_keys(container, library):
     assert "does not get item['meta']" in ask(library.function, container(items)).said
 
 
-def test_records_of_python_with_two_labels_give_neither_to_a_function():
+def test_records_of_python_with_two_labels_have_none_and_a_function_gets_them_whole():
     rows = zip(META.tolist(), TRUTH, GROUP.tolist(), strict=True)
     records = [{"x": row, "label": label, "target": group} for row, label, group in rows]
-    with pytest.raises(ValueError, match=r"the inputs include 'label'.* usecols="):
-        ask(lambda rows: [len(row["x"]) for row in rows], Records(records))
-    result = ask(lambda rows: [0] * len(rows), Records(records), usecols="x", label_col="label")
-    assert result.truth == TRUTH
+    result = ask(lambda rows: [len(row["x"]) for row in rows], Records(records))
+    assert result.truth is None
+    assert "item['target'] and item['label'] can each be the true label" in result.said
 
 
 class Fetching(Items):

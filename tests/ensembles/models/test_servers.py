@@ -54,6 +54,7 @@ def test_one_model_under_several_names_is_named_beside_the_guarantees(
             assert warning in json.loads(capsys.readouterr().out)["warnings"][0]
         assert main(["evaluate", *options, "--nodes=c,d"]) == 0
         assert "one model," not in "".join(capsys.readouterr())
+    warning = warning.replace("a, b and c", "c, a and b")  # The folder has the last run's order.
     with pytest.warns(UserWarning, match=warning):
         assert warning in repr(poqi.agree("poqi-outputs"))
 

@@ -74,6 +74,8 @@ def test_a_prompt_gets_the_columns_that_it_names(seed: int) -> None:
         # Without another, a column of classes with such a name has the true labels.
         called = table.head(6).filter(["y", "class", "category", "target"])
         truth = ill[:6] if seed % 2 else next((called[name] for name in called), None)
+        if "smoker" in table:  # So few rows can equal the labels by chance.
+            truth = None
         ask_unless_it_leaks(f"chat:m@{api}", table.head(6), truth, prompt=prompt)
     rows = table.head(6).to_dict("records")
     assert {one.question for one in requests} == {prompt.format(**row) for row in rows}

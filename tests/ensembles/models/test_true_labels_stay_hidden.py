@@ -82,6 +82,11 @@ def test_columns_that_match_only_because_all_labels_differ_stay() -> None:
         received(table.assign(solution=["So 0.", "So 1."]))
 
 
+def test_an_answer_that_the_models_judge_stops_nothing() -> None:
+    rows = [{"question": f"{n}+1?", "answer": f"{n + n % 2}", "label": n % 2} for n in range(40)]
+    assert [*received(rows)[0][0]] == ["question", "answer"]
+
+
 @pytest.mark.slow  # Runs models.
 def test_any_column_can_be_named_and_then_counts_for_the_cache() -> None:
     with chat_server() as (api, requests):

@@ -4,8 +4,9 @@ A *copy* spells the true labels: as they are, or by other names or codes of the 
 also has one label, and may be the only question that has it, but is not a name of that label.
 """
 
+import re
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from math import lgamma, log
 from typing import NamedTuple
 
@@ -30,6 +31,10 @@ _REPEATED = 0.1
 
 If all labels differ, as the answers to questions do, every column of different texts matches them.
 """
+
+_NEARLY_ALL = 0.9
+
+_WORD = re.compile(r"\w+")
 
 _BINARY = ("yes", "no", "true", "false", "y", "n")
 
@@ -117,11 +122,8 @@ def leaks_among(
     are_features = bool(truth) and _are_generic(names)
     is_counted = takes_all or len(rest) in needs.widths
     if needs.has_whole_rows(columns) and len(rest) > 1 and not is_counted:
-        like_labels = [name for name in rest if called_true([name])]
-        like_labels += [] if are_features else of_classes
-        if inputs := [name for name in rest if name in like_labels and name not in stated]:
-            cause = describe_leak(f"the inputs include {listed(inputs)}")
-            warnings.append(Doubt(cause, topic=Topic.ANSWERS) if truth else cause)
+        unstated = {name: columns[name] for name in rest if name not in stated}
+        warnings += _doubts_about(unstated, [] if are_features else of_classes, truth)
     return Leaks((*withheld,), (*warnings,))
 
 
@@ -233,6 +235,31 @@ def _question_about(doubtful: list[str], columns: list[str], *, has_truth: bool)
 
 def _usecols(names: list[str]) -> str:
     return setting("usecols", names if len(names) <= _MOST_LISTED else None)
+
+
+def _doubts_about(
+    inputs: Mapping[str, Iterable[str]], of_classes: list[str], truth: Sequence[str]
+) -> Iterator[str]:
+    """Name the inputs that look like true labels; doubt them if their cells also speak for that.
+
+    A name alone shows nothing: a judge is asked about an ``answer``, and ``right`` has a ``left``.
+    """
+    for name, cells in inputs.items():
+        if name in of_classes or called_true([name]):
+            cause = describe_leak(f"the inputs include {name!r}")
+            is_doubt = truth and (name in of_classes or _states_labels(cells, truth))
+            yield Doubt(cause, topic=Topic.ANSWERS) if is_doubt else cause
+
+
+def _states_labels(cells: Iterable[str], truth: Sequence[str]) -> bool:
+    """Return whether nearly each cell has its row's true label among its words."""
+    pairs = zip(map(_words_in, cells), map(_words_in, truth), strict=True)
+    return sum(label in cell for cell, label in pairs) >= _NEARLY_ALL * len(truth)
+
+
+def _words_in(cell: str) -> str:
+    """Return the words and numbers of a cell, each between blanks."""
+    return " ".join(["", *_WORD.findall(cell.casefold()), ""])
 
 
 def _copies_of_classes(columns: Mapping[str, Iterable[str]], of_classes: list[str]) -> list[str]:
