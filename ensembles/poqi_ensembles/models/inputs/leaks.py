@@ -252,9 +252,14 @@ def _doubts_about(
 
 
 def _states_labels(cells: Iterable[str], truth: Sequence[str]) -> bool:
-    """Return whether nearly each cell has its row's true label among its words."""
-    pairs = zip(map(_words_in, cells), map(_words_in, truth), strict=True)
-    return sum(label in cell for cell, label in pairs) >= _NEARLY_ALL * len(truth)
+    """Return whether the cells have their rows' true labels among their words, in nearly all rows.
+
+    Each class counts alike, as a cell can equal a frequent one by chance.  An array has no words.
+    """
+    rows = Counter(truth)
+    pairs = ((cell, label) for cell, label in zip(cells, truth, strict=True) if cell[:1] != "[")
+    stated = sum(1 / rows[label] for cell, label in pairs if _words_in(label) in _words_in(cell))
+    return stated >= _NEARLY_ALL * len(rows)
 
 
 def _words_in(cell: str) -> str:
