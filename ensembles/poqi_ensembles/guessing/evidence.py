@@ -308,7 +308,7 @@ def _not_scores(found: Found, models: Sequence[ModelAnswers], table: Table) -> s
     is_long = any(schema.model for schema in found.schemas)
     if most(_look_like_scores(model, fields, is_long=is_long) for model in scored[:_MOST_MODELS]):
         return ""
-    shown = first_of(fields or paths, 3)
+    shown = first_of(fields or paths, 3) or "its file"
     is_single = scored[0].array.shape[1] == 1
     return (
         f"each model {ONE_NUMBER if is_single else 'has numbers'} in {shown}, but nothing shows "
