@@ -164,7 +164,7 @@ def python(of_extensions: bool) -> str:
         "# Python of the extensions" if of_extensions else "# Python",
         _FROZEN
         if of_extensions
-        else "Every later release [keeps these names](compatibility.md#python). The guides have "
+        else "Programs can [rely on these names](compatibility.md#python). The guides have "
         "examples. The extensions have [their own page](../../extensions/docs/python.md).",
     ]
     first_with: _FirstWith = {}

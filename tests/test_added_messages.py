@@ -99,7 +99,9 @@ def test_a_message_needs_the_field_sample_only_if_messages_name_it(tmp_path: Pat
     check += ["--property", "agreement", "--first", "--workers", "1", "--trace", "out.itf.json"]
     assert run_with(tmp_path, "poqi", *check).status == 1
     assert "nudge" in run_with(tmp_path, "poqi", "show", "out.itf.json").out
-    replayed = run_with(tmp_path, "poqi", "replay", "out.itf.json", "--reading", "reward=set")
+    replayed = run_with(
+        tmp_path, "poqi", "trace", "replay", "out.itf.json", "--reading", "reward=set"
+    )
     assert replayed.status in (0, 1), replayed.err
     refused = run_with(tmp_path, "poqi", *check, "--reading", "name_sample=yes")
     assert (refused.status, "give it the field sample" in refused.err) == (2, True)

@@ -71,8 +71,8 @@ ORDER = {
     "poqi_ensembles.models": "tabular names model estimators images data_sets inputs options cache "
     "servers networks functions load answers asking result trial ask",
     "poqi_cluster": "monitoring network storage membership models client history node server admin",
-    "poqi": "arguments checking replaying comparing evaluating certifying experimenting explorer "
-    "options command_line commands completion help main",
+    "poqi": "arguments checking replaying comparing evaluating certifying experimenting stored "
+    "explorer options command_line commands completion help main",
 }
 """The folders of each package, and some modules beside them.  Each imports only earlier ones."""
 
@@ -252,7 +252,7 @@ def is_there(name: str) -> bool:
 def test_the_modules_that_a_text_in_the_code_names_exist(package: str) -> None:
     """Some strings contain programs with imports, which the type checker cannot verify."""
     for path, tree in trees(package):
-        for node in ast.walk(tree) if path.name != "old_modules.py" else ():
+        for node in ast.walk(tree) if path != ROOT / "poqi/stored/moved.py" else ():
             if isinstance(node, ast.Constant) and isinstance(node.value, str):
                 for module, name in NAMED_MODULE.findall(node.value):
                     where = f"{path}, line {node.lineno}: {module}"

@@ -70,7 +70,8 @@ def test_a_rule_that_orders_labels(tmp_path: Path) -> None:
     )
     found = answered(
         tmp_path,
-        "--byzantine 0 -n 3 -f 1 --samples 1 --network asynchronous --views 1 --property unanimity",
+        "--faulty-nodes 0 -n 3 -f 1 --samples 1 --network asynchronous --views 1 "
+        "--property unanimity",
     )
     (unanimity,) = found["results"]
     assert (unanimity["verdict"], unanimity["predictions"]) == ("violated", "?BB")
@@ -90,7 +91,7 @@ def test_a_reward_that_depends_on_the_path_through_a_view(tmp_path: Path) -> Non
     if_prepared = "def reward_primary", "not node.state.decided", "bool(node.log.prepared)"
     copy_with(tmp_path, "protocols/published.py", if_prepared)
     question = (
-        "-n 4 -f 1 --network asynchronous --byzantine none --predictions AAAB,AAAA "
+        "-n 4 -f 1 --network asynchronous --faulty-nodes none --predictions AAAB,AAAA "
         "--property reward-consistency"
     )
     found = answered(tmp_path, f"{question} --workers 1")

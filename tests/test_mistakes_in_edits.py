@@ -38,7 +38,7 @@ def test_a_caller_in_python_gets_the_exception_with_its_event(workers, monkeypat
     question = Question(
         3,
         1,
-        engine="full",
+        engine="plain",
         views=1,
         properties=properties_named(["agreement"]),
         network="asynchronous",
@@ -85,7 +85,7 @@ def test_the_command_names_the_edited_line(anchor, old, new, event, tmp_path: Pa
 
 @pytest.mark.slow
 def test_a_limit_suggests_a_case_that_can_be_checked(monkeypatch) -> None:
-    asked = f"{SMALL} --workers 1 --byzantine 1"
+    asked = f"{SMALL} --workers 1 --faulty-nodes 1"
     assert not any("--predictions" in note for note in report(f"{asked} --max-states 3")["notes"])
     edit(monkeypatch, published, "_count_commit", LINE, f"{LINE}    assert label >= 0\n")
     notes = report(f"{asked} --max-states 3")["notes"]

@@ -119,7 +119,7 @@ MUTANTS = (
         "def _count_commit",
         "has_quorum and label not in node.log.decided",
         "has_quorum",
-        "-n 4 -f 1 --network asynchronous --byzantine none --predictions AAAA --views 1 "
+        "-n 4 -f 1 --network asynchronous --faulty-nodes none --predictions AAAA --views 1 "
         "--reading stop_after_decision=no",
     ),
     Mutant(

@@ -6,7 +6,7 @@ from typing import TypeAlias
 from poqi.arguments.values import plain_value, unwrap_scalar
 from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
-from poqi_core.readings import PROFILES, REGISTER, ReadingError, Readings, with_changes
+from poqi_core.readings import PROFILES, ReadingError, Readings, with_changes
 
 GivenReadings: TypeAlias = Mapping[str, str | int | bool] | str | Iterable[str]
 """Changes to the protocol's rules: name -> value, or texts of the form ``NAME=VALUE``."""
@@ -44,13 +44,6 @@ def parse_changes(profile: str, texts: Iterable[str]) -> dict[str, str]:
             raise CommandError(f"{argument} {text!r} is not of the form NAME=VALUE")
         if name in changes:
             raise CommandError(f"{argument} {name} is given twice; give it once")
-        fixed_value = _find_fixed_value(name)
-        if value == fixed_value:
-            continue
-        # The reading ``reward`` was removed, and has come back with other values.
-        if fixed_value is not None and all(entry.name != name for entry in REGISTER):
-            today = "see other_view" if name == "wrong_view" else f"it is always {fixed_value}"
-            raise CommandError(f"{argument} {name} was removed; {today}")
         changes[name] = value
     try:
         with_changes(PROFILES[profile], changes)
@@ -81,14 +74,3 @@ def select_readings_for_classes(profile: str, texts: Iterable[str]) -> Readings:
             "classes; poqi evaluate --kind numbers takes the median"
         )
     return readings
-
-
-def _find_fixed_value(reading: str) -> str | None:
-    """Return the value at which a removed reading is now fixed; None for any other name.
-
-    A removed reading is one that users could set only in earlier releases, such as ``commit_to``.
-    """
-    # Lazy import, so that commands start fast.
-    from poqi_traces.itf.migrations import REMOVED_READINGS
-
-    return REMOVED_READINGS.get(reading)

@@ -7,7 +7,6 @@ therefore says what the searches have given a node, and what they have not.
 from poqi_checker.instance import MOST_LABELS, pattern_text
 from poqi_checker.poqi_protocol.assumptions.non_labels import list_sent_non_labels
 from poqi_checker.question import Question
-from poqi_common.old_engines import VIEWS
 from poqi_common.words import joined
 
 _BEYOND = " (and proposals for each liar's next view)"
@@ -21,7 +20,7 @@ def describe_list(question: Question, *, is_any_size: bool = False) -> str:
     views = _describe_views(question, is_any_size=is_any_size)
     parts = [*_list_labels(question), views, _describe_samples(question)]
     names = "in any node's name, in or out of turn"
-    if question.engine == VIEWS:
+    if question.engine == "views":
         names = "in their own name and turn"
     return (
         f"liars send each type of message, {names}, with {joined(parts)}; other fields vary if the "
@@ -48,7 +47,7 @@ def _describe_views(question: Question, *, is_any_size: bool) -> str:
     first = question.start_view
     views = _describe_range("view", first, first + question.samples * question.views_a_sample - 1)
     views = "the views within these bounds" if is_any_size else views
-    return views if question.engine == VIEWS else views + _BEYOND
+    return views if question.engine == "views" else views + _BEYOND
 
 
 def _describe_samples(question: Question) -> str:

@@ -19,11 +19,12 @@ from poqi_custom.membership import (
     model_of_change,
 )
 from poqi_traces import OwnTrace
+from poqi_traces.commands import with_todays_options
 
 CHANGE_OF_MEMBERS = "poqi check --members"
 """How a trace of a membership change begins the name of its protocol; the options follow."""
 
-_STORED_OPTION = re.compile(r"(?<!\S)(?:--([a-z-]+)[ =]|-([nf])[ =]?)([^\s-]\S*|-\d\S*)")
+_STORED_OPTION = re.compile(r"(?<!\S)(?:(--[a-z-]+)[ =]|-([nf])[ =]?)([^\s-]\S*|-\d\S*)")
 """An option with its value, as a trace stores it: ``--nodes 4``, ``--nodes=4`` or ``-n 4``."""
 
 _MOST_NODES = 16
@@ -45,8 +46,8 @@ class MembershipChange:
     def name(self) -> str:
         """What a trace of the change stores in place of a file name."""
         words = [CHANGE_OF_MEMBERS, spell_nodes(self.members)]
-        words.append(f"--nodes {self.nodes} --faulty {self.faults}")
-        for flag, nodes in ("--byzantine", self.faulty_nodes), ("--stolen", self.stolen):
+        words.append(f"--nodes {self.nodes} -f {self.faults}")
+        for flag, nodes in ("--faulty-nodes", self.faulty_nodes), ("--stolen", self.stolen):
             if nodes is not None:
                 words += [flag, spell_nodes(nodes)]
         if self.ballots is not None:
@@ -93,19 +94,19 @@ def read_membership_change(stored: str) -> MembershipChange:
         CommandError: a value is missing or invalid.
     """
     values = {
-        name or {"n": "nodes", "f": "faulty"}[letter]: value
-        for name, letter, value in _STORED_OPTION.findall(stored)
+        name or {"n": "--nodes", "f": "-f"}[letter]: value
+        for name, letter, value in _STORED_OPTION.findall(with_todays_options(stored))
     }
-    for name in ("members", "nodes", "faulty"):
+    for name in ("--members", "--nodes", "-f"):
         if name not in values:
-            raise CommandError(f"it lacks --{name}")
+            raise CommandError(f"it lacks {name}")
     change = MembershipChange(
-        check_integer("nodes", values["nodes"]),
-        check_integer("faults", values["faulty"]),
-        list_members(values["members"]) or (),
-        list_nodes("faulty_nodes", values.get("byzantine")),
-        list_nodes("stolen", values.get("stolen")),
-        check_optional_integer("ballots", values.get("ballots")),
+        check_integer("nodes", values["--nodes"]),
+        check_integer("faults", values["-f"]),
+        list_members(values["--members"]) or (),
+        list_nodes("faulty_nodes", values.get("--faulty-nodes")),
+        list_nodes("stolen", values.get("--stolen")),
+        check_optional_integer("ballots", values.get("--ballots")),
     )
     if max(change.nodes, len(change.members)) > _MOST_NODES:
         raise CommandError(f"it has more than {_MOST_NODES} nodes")

@@ -84,9 +84,9 @@ def _pages(arguments: argparse.Namespace) -> Pages:
     name: str | None = arguments.file
     if name is None:
         refuse_protocol_file(arguments.protocol)
-        for option in ("nodes", "faulty"):
-            if getattr(arguments, option) is None:
-                raise CommandError(f"name a trace file, or say with --{option} what to explore")
+        for option, value in ("--nodes", arguments.nodes), ("-f", arguments.faults):
+            if value is None:
+                raise CommandError(f"name a trace file, or say with {option} what to explore")
         request = read_question(arguments, "explore")
         try:
             return _pages_for(scenario_of_question(request.build_question(), request.profile))

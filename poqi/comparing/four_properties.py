@@ -275,7 +275,7 @@ def _list_verdicts(scope: Scope) -> list[SearchVerdict]:
 
 def _describe_violation(result: PropertyResult) -> tuple[str, str]:
     """Say who lies in the violating run and what goes wrong, and which rules let that happen."""
-    kind = result.method_name if result.method is CheckMethod.KNOWN_ATTACK else "run"
+    kind = result.method_in_words if result.method is CheckMethod.KNOWN_ATTACK else "run"
     if result.run is None or result.run.config.nodes > _MOST_EXPLAINED:
         return f"a {kind} violates it", ""
     trace = poqi_traces.record(result.run, result.name)

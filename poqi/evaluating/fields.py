@@ -73,14 +73,12 @@ def as_json(
     truth = reading.truth
     known = {} if vote.known is None else {"known": _about_known(vote.known)}
     return {
-        **format_fields(4, "schema"),
-        "left_out": reading.left_out,
+        **format_fields(5, "schema"),
         "labels": truth and {"file": str(truth.path)},
         "samples": reading.samples,
         "classes": reading.classes,
         "columns": {name: str(role) for name, role in reading.columns.items()},
         "layouts": reading.layouts,
-        "other_files": reading.other_files,
         "accuracy": list_accuracies(vote),
         **_tests_against_majority(vote),
         "differing": vote.accuracy.differing,

@@ -11,7 +11,7 @@ from poqi_common.arguments import spell_flag
 from poqi_common.errors import CommandError
 
 _FOR_ONE_SIZE = (
-    *("predictions", "byzantine", "members", "stolen"),
+    *("predictions", "faulty_nodes", "members", "stolen"),
     *("trace", "coverage", "save", "dask"),
 )
 
@@ -19,7 +19,7 @@ _FOR_ONE_SIZE = (
 def allow_several_sizes(parser: argparse.ArgumentParser) -> None:
     """Let the declared options ``-n`` and ``-f`` take ranges and lists."""
     for action in parser._actions:
-        if action.dest in ("nodes", "faulty"):
+        if action.dest in ("nodes", "faults"):
             action.type = _parse_numbers
         if action.dest == "nodes":
             action.help = f"{action.help}; 3-7 or 4,7, also for -f, give a table"
@@ -50,17 +50,17 @@ def read_sizes(arguments: argparse.Namespace) -> SizesRequest | None:
     Raises:
         CommandError: an option is missing or invalid, or is about a single size.
     """
-    given = arguments.nodes, arguments.faulty
+    given = arguments.nodes, arguments.faults
     if arguments.file is not None or not any(isinstance(value, tuple) for value in given):
         return None
     for name in _FOR_ONE_SIZE:
         if getattr(arguments, name) is not None:
-            flag = spell_flag("faulty_nodes" if name == "byzantine" else name)
+            flag = spell_flag(name)
             raise CommandError(
                 f"{flag} does not apply to several sizes; leave it out, or give -n and -f one "
                 "number each"
             )
     nodes, faults = (value if isinstance(value, tuple) else (value,) for value in given)
-    first = argparse.Namespace(**vars(arguments) | {"nodes": nodes[0], "faulty": faults[0]})
+    first = argparse.Namespace(**vars(arguments) | {"nodes": nodes[0], "faults": faults[0]})
     question = read_question(first, "check")
     return SizesRequest(nodes, faults, question, read_search_settings(arguments))

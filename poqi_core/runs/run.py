@@ -88,7 +88,7 @@ class Run:
         loop: what repeats at the end of a partially synchronous run; None if nothing does.
         excerpt: the nodes' own first states, if the run is cut out of an evaluation.
         allows_early_samples: whether a node may get its next sample in the lock-step round in which
-            it decides.  The specification forbids that, but releases up to 0.15 made such runs.
+            it decides.  The specification forbids that, but some stored traces have such runs.
     """
 
     config: Config

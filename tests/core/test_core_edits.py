@@ -2,7 +2,6 @@
 
 import ast
 import compileall
-import importlib
 import json
 import os
 import pickle
@@ -20,7 +19,7 @@ from types import FunctionType
 import pytest
 
 import poqi_core
-from poqi_common import core_edits, old_modules, source
+from poqi_common import core_edits, source
 from poqi_common.core_edits import digest_core, edited_rules
 from poqi_core import HARDENED, PROFILES, Config
 from poqi_core.messages import valid_evidence
@@ -145,8 +144,6 @@ def test_a_function_from_before_a_reload_is_an_edit_while_poqi_holds_it(monkeypa
 
 def test_ordinary_use_is_no_edit(monkeypatch) -> None:
     monkeypatch.setattr("builtins._", 42, raising=False)  # The last result of Python's prompt.
-    old_modules.find_old_modules()
-    importlib.import_module("poqi_core.protocols.rewards")
     pickle.dumps((HARDENED, Config(4, 1).quorum, Config(4, 1), state.NO_BALLOTS))
     assert edited_rules() == ()
 
@@ -206,13 +203,13 @@ def test_stale_bytecode_does_not_pass_for_its_source(mode: str, site: Path) -> N
 
 
 def test_no_data_class_with_slots_has_a_method_that_an_early_python_would_replace() -> None:
-    """Python 3.11.2, as in Debian 12, would then have other rules, and misread old pickles."""
+    """Python 3.11.2, as in Debian 12, would then have other rules."""
     for file in Path(poqi_core.__path__[0]).rglob("*.py"):
         for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
             if isinstance(node, ast.ClassDef):
                 has_slots = any("slots=True" in ast.unparse(one) for one in node.decorator_list)
                 has_method = re.search("__[gs]etstate__", ast.unparse(node))
-                assert not (has_slots and has_method), f"{node.name} needs poqi_core.pickles"
+                assert not (has_slots and has_method), f"set it after the class {node.name}"
 
 
 @pytest.mark.slow  # Starts other programs.

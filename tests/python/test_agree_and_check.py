@@ -90,7 +90,7 @@ def test_arrays_lists_and_tensors_give_the_same() -> None:
 def test_the_command_evaluate_finds_the_same(profile: str, capsys) -> None:
     with np.load(ROOT / "runner/poqi_runner/data/cifar10.npz") as shipped:
         vectors, labels = shipped["vectors"][:, :60], shipped["labels"][:60]
-    options = "--samples 60 --faulty-nodes 6 --attack equivocating --seed 3 --assumed-faults 2"
+    options = "--samples 60 --faulty-nodes 6 --attack equivocating --seed 3 -f 2"
     assert main(["evaluate", *options.split(), "--profile", profile, "--json"]) == 0
     report = json.loads(capsys.readouterr().out)
     result = poqi.agree(vectors, faulty=[6], attack="equivocating", profile=profile, seed=3)

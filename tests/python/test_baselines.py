@@ -74,7 +74,7 @@ def test_one_node_with_huge_outputs_moves_the_average_but_none_of_these(evaluate
 def test_the_trimmed_mean_by_hand(evaluated, trimmed: int, label: int) -> None:
     # Class 0 has the mean 0.46; it is 0.53 without one at each end, and 0.55 without two.
     vectors = alone(*([share, 1 - share] for share in (0.05, 0.45, 0.55, 0.6, 0.65)))
-    accuracy = evaluated(vectors, [0], "--assumed-faults", str(trimmed))["accuracy"]
+    accuracy = evaluated(vectors, [0], "-f", str(trimmed))["accuracy"]
     assert (accuracy["trimmed_mean"], accuracy["median"]) == (1 - label, 1)
 
 

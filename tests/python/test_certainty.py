@@ -2,7 +2,7 @@
 
 import pickle
 from collections import Counter
-from io import StringIO
+from io import BytesIO, StringIO
 from itertools import combinations, combinations_with_replacement, product
 
 import numpy as np
@@ -238,9 +238,9 @@ def test_a_result_of_an_earlier_release_loads_and_can_be_built() -> None:
     # A pickle names the class, and then sets the attributes of an empty object.
     empty = b"\x80\x02cpoqi.agreed_labels\nAgreement\n)\x81"
     stored = empty + pickle.dumps(fields, 2)[2:-1] + b"b."
-    for result in pickle.loads(stored), poqi.Agreement(**fields):
-        assert repr(result).startswith("2 nodes agree on 1 of 1 sample;")
-        assert result.predictions.tolist() == [[1], [1]]
+    result = poqi.load_result(BytesIO(stored))
+    assert repr(result).startswith("2 nodes agree on 1 of 1 sample;")
+    assert result.predictions.tolist() == [[1], [1]]
 
 
 THREE_OPINIONS = {"ann": ["cat", "cat"], "bob": ["dog", "cat"], "eve": ["fox", "dog"]}

@@ -18,7 +18,7 @@ from tests.checker.helpers.check_command import refusal, report
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.late_violation import LATE, InlineExecutor
 
-SMALL = {"fault": "silence", "samples": 1, "views": 1, "network": "rounds", "engine": "full"}
+SMALL = {"fault": "silence", "samples": 1, "views": 1, "network": "rounds", "engine": "plain"}
 
 
 def check(properties="agreement", **more) -> poqi.CheckResult:

@@ -24,7 +24,7 @@ CALLS = {
         4, 1, "integrity", runs=30, seed=1, workers=2, samples=1, network="asynchronous"
     ),
     "check": lambda: poqi.check(
-        3, 1, "integrity", fault="silence", samples=2, network="rounds", engine="full", workers=2
+        3, 1, "integrity", fault="silence", samples=2, network="rounds", engine="plain", workers=2
     ),
     "certify": lambda: poqi.certify(VOTES, VOTES[0], 1, kind="votes", workers=2),
     "experiment": lambda: poqi.experiment(VOTES, VOTES[0], kind="votes", workers=2),

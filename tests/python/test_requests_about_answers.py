@@ -95,11 +95,11 @@ SOURCE = {
 }
 LIARS = {"faulty_nodes": names("--faulty-nodes"), "workers": number("--workers", 1)}
 PROTOCOL = {
-    "faults": number("--faulty", 0),
+    "faults": number("-f", 0),
     "profile": option("--profile", st.sampled_from(["paper", "hardened"])),
 }
 RUN = {
-    "faults": number("--assumed-faults", 0),
+    "faults": number("-f", 0),
     "profile": PROTOCOL["profile"],
     "attack": option("--attack", st.just("experts")),
     "crashed_nodes": names("--crashed-nodes"),

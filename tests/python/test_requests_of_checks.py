@@ -83,7 +83,7 @@ QUESTION = {
     "predictions": choices((["?AAB", "?ABB"], "--predictions ?AAB,?ABB")),
     "labels": numbers("--labels"),
     "faulty_nodes": choices(
-        ([0], "--faulty-nodes 0"), (np.arange(2), "--byzantine 0,1"), ((), "--faulty-nodes none")
+        ([0], "--faulty-nodes 0"), (np.arange(2), "--faulty-nodes 0,1"), ((), "--faulty-nodes none")
     ),
     "fault": choices(("silence", "--fault silence"), (None, "")),
     "samples": numbers("--samples"),
@@ -100,7 +100,7 @@ ARGUMENTS = {
         "first": choices((np.True_, "--first"), (False, "")),
         "max_states": numbers("--max-states"),
         "max_memory": numbers("--max-memory"),
-        "engine": choices(("full", "--engine plain"), ("auto", "")),
+        "engine": choices(("plain", "--engine plain"), ("auto", "")),
     },
     "simulate": QUESTION
     | {
@@ -162,7 +162,9 @@ def test_arguments_that_need_each_other_give_one_request_both_ways(named, option
 )
 def test_a_number_counts_whatever_its_type(number) -> None:
     request = call("check", 4, number(1), max_seconds=number(1), faulty_nodes=[number(0)])
-    assert repr(request) == repr(type_in("check -n4 -f1 --max-seconds 1 --byzantine 0 --workers 1"))
+    assert repr(request) == repr(
+        type_in("check -n4 -f1 --max-seconds 1 --faulty-nodes 0 --workers 1")
+    )
 
 
 @pytest.mark.parametrize("value", [False, np.False_, np.array(False), "no"])
@@ -193,7 +195,7 @@ MEMBERS = {"profile": "hardened", "members": "0,1,2,new"}
         ("check", {"members": "0,1"}, "members needs profile='hardened'"),
         ("check", MEMBERS | {"members": "0,x"}, r"'x' is not .* members=\[0, 1, 2, 'new'\] "),
         ("check", MEMBERS | {"network": "rounds"}, "network cannot be used together with members"),
-        ("check", MEMBERS | {"engine": "composed"}, "the engine views can check only PoQI's"),
+        ("check", MEMBERS | {"engine": "views"}, "the engine views can check only PoQI's"),
         ("simulate", {"runs": 0}, "runs: must be at least 1"),
         ("simulate", {"first_run": -1}, "first_run: must be at least 0"),
         ("simulate", {"workers": 0}, "workers: must be at least 1"),
@@ -244,6 +246,8 @@ def test_no_command_has_a_users_property_or_a_limit_of_no_time() -> None:
         MembershipChange(4, 1, (0, 1, 2, None), (3,), (), 2).name,
         "poqi check --profile hardened -n4 -f 1 --members=0,1,2,new --first --byzantine 3 "
         "--stolen none --trace out.json --ballots=2",
+        "poqi check --members 0,1,2,new --nodes 4 --faulty 1 --byzantine 3 --stolen none "
+        "--ballots 2",
     ],
 )
 def test_a_trace_of_any_release_tells_its_membership_change(stored: str) -> None:
@@ -252,7 +256,7 @@ def test_a_trace_of_any_release_tells_its_membership_change(stored: str) -> None
 
 @pytest.mark.parametrize(
     ("stored", "error"),
-    [("--members 0 -n 4", "it lacks --faulty"), ("--members 0 -n 17 -f 1", "more than 16 nodes")],
+    [("--members 0 -n 4", "it lacks -f"), ("--members 0 -n 17 -f 1", "more than 16 nodes")],
 )
 def test_a_damaged_trace_tells_no_membership_change(stored: str, error: str) -> None:
     with pytest.raises(CommandError, match=error):

@@ -3,7 +3,6 @@
 import argparse
 import inspect
 import json
-import pickle
 import shlex
 import signal
 import warnings
@@ -19,9 +18,7 @@ from poqi.main import main
 from poqi_checker.answer import answer
 from poqi_checker.budget import Budget
 from poqi_checker.instance import parse_patterns
-from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
 from poqi_checker.question import Question
-from poqi_checker.verdict import Verdict
 from poqi_common.arguments import spell_flag
 from poqi_core.history import Facet
 from poqi_core.properties import Property, Violation
@@ -323,10 +320,3 @@ def test_a_users_property_has_a_counterexample_to_show_and_save(function, named,
 def test_a_users_property_cannot_pass_for_one_of_the_paper():
     with pytest.raises(ValueError, match="PoQI has a property called 'agreement'; rename yours"):
         poqi.check(4, 1, IDLE._replace(name="agreement"))
-
-
-def test_a_result_of_an_earlier_release_keeps_its_engine():
-    """Up to 0.8.0, ``engine`` was a field, which a pickle has among the others."""
-    result = object.__new__(PropertyResult)
-    result.__setstate__({"name": "agreement", "verdict": Verdict.HOLDS, "engine": "composed"})
-    assert result.engine == pickle.loads(pickle.dumps(result)).engine == "composed"

@@ -183,7 +183,7 @@ def test_the_file_is_replaced_and_does_not_vote(ending: str, capsys) -> None:
     for left_out in [], [f"out.{ending}"]:
         assert main([*COMMAND, *left_out, "--json", "--per-sample", f"out.{ending}"]) == 0
         report = json.loads(capsys.readouterr().out)
-        assert (len(report["outputs"]), report["left_out"]) == (4, left_out)
+        assert (len(report["outputs"]), report["input"]["files_not_used"]) == (4, left_out)
 
 
 @pytest.mark.slow

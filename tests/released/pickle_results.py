@@ -1,7 +1,11 @@
-"""Pickle a result of each kind that the installed PoQI has: ``python pickle_results.py FILE``."""
+"""Pickle a result of each kind that the installed PoQI has: ``python pickle_results.py FILE``.
+
+Names after the file select some of the results.
+"""
 
 import pickle
 import sys
+from importlib import import_module
 from zipfile import ZIP_LZMA, ZipFile
 
 import numpy as np
@@ -21,6 +25,14 @@ CROWD = {
     "label": [*"".join(VOTES.values()), *"a" * 1096],
 }
 
+
+def question():
+    """Return a question with the name of an engine that all releases up to 0.22 take."""
+    asked = import_module("poqi_checker.question").Question
+    patterns = import_module("poqi_checker.instance").parse_patterns("?AAB")
+    return asked(4, 1, network="asynchronous", engine="composed", predictions=patterns, views=1)
+
+
 CALLS = {
     "scores": lambda: poqi.agree([*SCORES.values()]),
     "attack": lambda: poqi.agree([*SCORES.values()], faulty=[2], attack="random"),
@@ -39,14 +51,25 @@ CALLS = {
     "check": lambda: poqi.check(
         4, 1, profile="literal", predictions="?AAB", views=1, properties=["agreement"]
     ),
+    "question": question,
+    "answer": lambda: import_module("poqi_checker.answer").answer(question()),
+    "experiment": lambda: poqi.experiment(SCORES, [0, 0, 1, 2], seeds=2, workers=1),
 }
 
 if __name__ == "__main__":
     with ZipFile(sys.argv[1], "w", ZIP_LZMA) as archive:
         for name, call in CALLS.items():
+            if sys.argv[2:] and name not in sys.argv[2:]:
+                continue
             try:
                 result = call()
                 repr(result)  # Printing fills caches, which are pickled too.
                 archive.writestr(name, pickle.dumps(result))
-            except (AttributeError, TypeError, ValueError, pickle.PicklingError) as error:
+            except (
+                AttributeError,
+                ImportError,
+                TypeError,
+                ValueError,
+                pickle.PicklingError,
+            ) as error:
                 print(f"{name} is left out: {error}")

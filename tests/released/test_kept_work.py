@@ -24,7 +24,7 @@ pytestmark = pytest.mark.filterwarnings("error")
 
 def unpickled(release: str, name: str):
     with ZipFile(HERE / release / "work.zip") as archive:
-        return pickle.loads(archive.read(f"{name}.pickle"))
+        return poqi.load_result(archive.open(f"{name}.pickle"))
 
 
 @pytest.mark.slow  # Runs models.

@@ -2,13 +2,15 @@
 
 import json
 import pickle
+import shlex
 from pathlib import Path
 
 import pytest
 
 import poqi_traces
+from poqi.command_line.dispatch import arguments_of
 from poqi.main import main
-from poqi_traces.commands import with_samples_and_network
+from poqi_traces.commands import with_samples_and_network, with_todays_options
 from tests.checker.helpers.check_command import run_command
 
 HERE = Path(__file__).parent
@@ -70,3 +72,29 @@ def test_a_replay_suggests_the_question_of_the_trace(monkeypatch, capsys) -> Non
 )
 def test_only_what_a_check_or_a_simulation_lacks_is_added(command: str, added: str) -> None:
     assert with_samples_and_network(command, 3, "lossy") == command + added
+
+
+@pytest.mark.parametrize(
+    ("stored", "today"),
+    [
+        ("-n 4 --faulty 1 --byzantine 0,2", "-n 4 -f 1 --faulty-nodes 0,2"),
+        ("--faulty=1 --byzantine=none", "-f 1 --faulty-nodes=none"),
+        ("--engine full --trace full", "--engine plain --trace full"),
+        ("--engine=composed", "--engine views"),
+        ("--ray --first", "--first"),
+        ("--first --ray head:6379", "--first"),
+        ("--faulty-nodes 1 --engine fast", "--faulty-nodes 1 --engine fast"),
+    ],
+)
+def test_an_option_that_is_gone_is_spelled_as_today(stored: str, today: str) -> None:
+    assert with_todays_options(f"poqi check {stored}") == f"poqi check {today}"
+
+
+@pytest.mark.parametrize("name", ["c1434ea/forged", "0c69ca82/ballots", "e5293eb6/stolen"])
+def test_a_trace_with_such_an_option_gives_a_command_that_is_taken(name: str) -> None:
+    file = HERE / f"{name}.itf.json"
+    text = file.read_text(encoding="utf-8")
+    assert "--byzantine" in text
+    is_own = name.endswith("stolen")
+    command = (poqi_traces.own_from_text(text) if is_own else poqi_traces.read(file).origin).command
+    assert arguments_of("check", shlex.split(command)[2:]).faulty_nodes

@@ -1,31 +1,85 @@
 """Results that a program has pickled with an earlier release load whole, and can be used."""
 
 import pickle
-import subprocess
-import sys
+import re
+from dataclasses import fields, is_dataclass
+from io import BytesIO
 from pathlib import Path
+from pkgutil import resolve_name
 from zipfile import ZipFile
 
+import numpy as np
 import pytest
 
+import poqi
 import poqi_traces
+from poqi.stored.moved import MOVED, RENAMED
+from poqi_checker.answer import answer
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_checker.question import Question
-from poqi_core.properties import property_named
-from poqi_core.readings import HARDENED, LITERAL
+from poqi_core.properties import EVERY_PROPERTY, property_named
+from poqi_core.readings import HARDENED, LITERAL, PAPER
 
-ARCHIVES = {path.parent.name: path for path in Path(__file__).parent.glob("*/pickles.zip")}
-STORED = [
-    (release, name)
-    for release in sorted(ARCHIVES)
-    for name in ZipFile(ARCHIVES[release]).namelist()
-]
+HERE = Path(__file__).parent
+LAST_RELEASE = "10afb1c85"
+
+
+def read_archives(pattern: str) -> dict[tuple[str, str], bytes]:
+    """Return (release, name) -> pickle, for the archives whose paths match."""
+    found = {}
+    for path in sorted(HERE.glob(pattern)):
+        with ZipFile(path) as archive:
+            for name in archive.namelist():
+                if path.stem != "work" or name.endswith(".pickle"):
+                    found[path.parent.name, name] = archive.read(name)
+    return found
+
+
+STORED = read_archives("*/*pickles.zip")
+EVERY_PICKLE = STORED | read_archives("*/work.zip")
+
+
+def load(pickled: bytes):
+    return poqi.load_result(BytesIO(pickled))
+
+
+def contents(value: object, within: tuple[int, ...] = ()) -> object:
+    """Return the classes and fields in a result as plain values, which can be compared."""
+    if id(value) in within:
+        return "itself"
+    within = (*within, id(value))
+    if is_dataclass(value) and not isinstance(value, type):
+        return type(value), [contents(getattr(value, one.name), within) for one in fields(value)]
+    if isinstance(value, dict):
+        return {key: contents(one, within) for key, one in value.items()}
+    if isinstance(value, list | tuple):
+        return type(value), [contents(one, within) for one in value]
+    if isinstance(value, np.ndarray):
+        return repr(value.tolist())
+    if isinstance(value, set | frozenset):
+        return value
+    return type(value), re.sub(" at 0x[0-9a-f]+", "", repr(value))
+
+
+@pytest.mark.slow_after_first
+@pytest.mark.parametrize("release", sorted({release for release, _ in EVERY_PICKLE}, reverse=True))
+def test_plain_pickle_gives_the_same_result_or_none(release: str) -> None:
+    """It must open all of the last release, and can refuse the older ones."""
+    for (writer, name), pickled in EVERY_PICKLE.items():
+        if writer == release:
+            wanted = contents(load(pickled))
+            try:
+                plain = pickle.loads(pickled)
+            except (ImportError, AttributeError, TypeError):
+                assert release != LAST_RELEASE, name
+            else:
+                assert contents(plain) == wanted, name
 
 
 @pytest.mark.slow_after_first
 @pytest.mark.parametrize(("release", "name"), STORED)
 def test_a_pickled_result_has_what_it_had(release: str, name: str, tmp_path: Path) -> None:
-    with ZipFile(ARCHIVES[release]) as archive:
-        result = pickle.loads(archive.read(name))
+    result = load(STORED[release, name])
     assert repr(pickle.loads(pickle.dumps(result))) == repr(result)
     if name in ("scores", "attack", "paper", "votes", "weights", "crowd"):
         assert result.labels[:2].tolist() == [0, 0]
@@ -50,13 +104,23 @@ def test_a_pickled_result_has_what_it_had(release: str, name: str, tmp_path: Pat
         assert result.names == ("ann", "bob", "eve", "joe")
         assert result.readings.items()[:-1] == HARDENED.items()[:-1]
         assert result.readings.outcome == ("vote" if release == "7d2d6f3d" else "plurality")
+    elif name == "experiment":
+        frame = result.to_frame()
+        honest = frame[frame.liars == 0]
+        assert {*honest[honest.method == "hardened"].accuracy} == {1.0}
+    elif name == "question":
+        assert (result.engine, result.readings) == ("views", PAPER)
+        assert {*result.properties} <= {one.for_protocol(result.config) for one in EVERY_PROPERTY}
+        assert answer(result).results[0].engine == "views"
+    elif name == "answer":
+        assert (result.results[0].name, result.results[0].engine) == ("agreement", "views")
     else:
         assert result.holds is False
         assert result.counterexample.trace.run.config.readings == LITERAL
         assert poqi_traces.replay(result.counterexample.trace)
         result.counterexample.save(tmp_path / "run.json")
     lacks_votes = release == "7d2d6f3d" and name in ("certify", "robustness")
-    if not lacks_votes and name not in ("numbers", "check"):
+    if not lacks_votes and name not in ("numbers", "check", "experiment", "question", "answer"):
         result.save(tmp_path / "report.html")
 
 
@@ -70,14 +134,41 @@ def test_a_pickled_question_keeps_a_reworded_property_as_one_of_poqi() -> None:
         network="asynchronous",
         samples=1,
     )
-    assert pickle.loads(pickle.dumps(stored)).properties == (agreement, mine)
+    assert load(pickle.dumps(stored)).properties == (agreement, mine)
 
 
-@pytest.mark.slow  # Starts other programs.
-def test_a_program_need_not_import_poqi_first() -> None:
-    program = (
-        "import pickle, sys, zipfile\n"
-        "print(pickle.loads(zipfile.ZipFile(sys.argv[1]).read('crowd')).labels[:2])"
-    )
-    command = [sys.executable, "-c", program, ARCHIVES["2c0ba706"]]
-    assert subprocess.run(command, capture_output=True, text=True).stdout == "[0 0]\n"
+def test_plain_pickle_takes_the_last_release_s_words_for_a_method() -> None:
+    words = "the steps are proved, and the edited outcome ran on all evidence within the bounds"
+    assert CheckMethod(words) is CheckMethod.OUTCOMES
+
+
+def test_all_that_has_moved_is_where_the_table_says() -> None:
+    places = [f"{module}:{name}" for module, names in MOVED.items() for name in names.split()]
+    assert len({place.partition(":")[2] for place in places}) == len(places)
+    for place in *places, *RENAMED.values():
+        assert resolve_name(place).__module__ == place.partition(":")[0]
+
+
+def test_a_path_is_taken_and_results_can_be_inside_other_objects(tmp_path: Path) -> None:
+    vote = poqi.agree([["a"], ["a"], ["b"], ["a"]])
+    file = tmp_path / "results.pickle"
+    file.write_bytes(pickle.dumps({"votes": [vote], "note": np.arange(2)}))
+    for given in file, str(file):
+        (loaded,) = poqi.load_result(given)["votes"]
+        assert (type(loaded), loaded.answers.tolist()) == (poqi.Agreement, ["a"])
+
+
+@pytest.mark.parametrize(
+    ("content", "said"),
+    [
+        (b"", "cannot be read as a pickle"),
+        (b"sample,label\n0,cat\n", "cannot be read as a pickle"),
+        (STORED[LAST_RELEASE, "check"][:500], "cannot be read as a pickle"),
+        (b"cpoqi_core.gone\nThing\n.", r"names poqi_core\.gone\.Thing"),
+    ],
+    ids=["empty", "table", "cut short", "unknown class"],
+)
+def test_what_cannot_be_opened_is_named(content: bytes, said: str, tmp_path: Path) -> None:
+    (tmp_path / "mine").write_bytes(content)
+    with pytest.raises(pickle.UnpicklingError, match=f"mine .*{said}"):
+        poqi.load_result(tmp_path / "mine")

@@ -88,6 +88,6 @@ def test_pbft(views: int, states: int, tmp_path: Path) -> None:
     text = BYZANTINE_PAXOS_CONFIGURATION.format(views=", ".join(map(str, range(views))))
     (tmp_path / "Run.cfg").write_text(text, encoding="utf-8")
     counted = check("Run.tla", "Run.cfg", tmp_path, tmp_path, spec=tmp_path)
-    found = pbft.model(views=views).check("full")
+    found = pbft.model(views=views).check("plain")
     assert (counted.states, counted.depth) == (found.states, found.depth + 1)
     assert counted.states == states

@@ -68,7 +68,7 @@ def test_no_example_has_an_early_sample() -> None:
 
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:with other_view=vote")
-@pytest.mark.parametrize("engine", ["auto", "full"])
+@pytest.mark.parametrize("engine", ["auto", "plain"])
 def test_random_runs_and_the_search_give_one_verdict(engine: str) -> None:
     result = poqi.check(
         2,

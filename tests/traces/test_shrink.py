@@ -125,7 +125,7 @@ def test_a_long_random_run_comes_within_twice_the_known_length(name: str, known:
         ("poqi check --adversary-labels 2", True),
         ("poqi certify -f 2", True),
         ("poqi check 'unclosed", True),
-        ("poqi check --byzantine=2,3,4", False),
+        ("poqi check --faulty-nodes=2,3,4", False),
     ],
 )
 def test_what_the_command_has_fixed_stays(command: str, keeps_predictions: bool) -> None:

@@ -36,7 +36,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
 
 def run(arguments: argparse.Namespace) -> int:
     """Create the folder of the new node, and let the cluster accept the node."""
-    new = add(arguments.cluster, arguments.host, arguments.model, arguments.faulty, arguments.port)
+    new = add(arguments.cluster, arguments.host, arguments.model, arguments.faults, arguments.port)
     takes_part = "is to take part" if new.todo else "takes part"
     print_message(f"node {new.number} {takes_part}; of {new.number + 1} nodes {new.faults} may lie")
     for remark in new.remarks:

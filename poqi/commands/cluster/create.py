@@ -109,10 +109,10 @@ def run(arguments: argparse.Namespace) -> int:
     with as_misuse():
         listen_setting(arguments.listen)
         if files:
-            cluster = create_from_members(folder, files, arguments.faulty, classes, decimals)
+            cluster = create_from_members(folder, files, arguments.faults, classes, decimals)
         else:
             cluster = create(
-                *(folder, hosts, models, arguments.faulty, classes, arguments.port),
+                *(folder, hosts, models, arguments.faults, classes, arguments.port),
                 *(arguments.listen, decimals),
             )
     print_message(

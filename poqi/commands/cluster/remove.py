@@ -35,7 +35,7 @@ def configure(parser: argparse.ArgumentParser) -> None:
 def run(arguments: argparse.Namespace) -> int:
     """Let the cluster decide that a node leaves."""
     try:
-        left = remove(arguments.cluster, arguments.node, arguments.faulty, is_sure=arguments.yes)
+        left = remove(arguments.cluster, arguments.node, arguments.faults, is_sure=arguments.yes)
     except LeftError as error:
         print_message(str(error))
         return Exit.OK

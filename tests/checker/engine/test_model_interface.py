@@ -270,7 +270,7 @@ def test_two_properties_of_one_name_and_an_unknown_engine_are_refused() -> None:
     with pytest.raises(ModelError, match="two properties have the name 'it works'"):
         Model(Told(shows_of_commit), twice).check()
     with pytest.raises(EngineError, match="choose one of auto, plain, reduced, fast"):
-        Model(Told(shows_of_commit), NEVER).check("composed")
+        Model(Told(shows_of_commit), NEVER).check("views")
 
 
 def turns(state: object, event: object) -> Made:

@@ -184,10 +184,10 @@ def list_holding(question: Question, properties: Sequence[Property]) -> Iterator
     for name, settle, options in (
         ("one node alone", by_one_node, all_cases),
         ("single views", by_single_views, all_cases),
-        ("the search by views", by_views, {"engine": "composed"}),
-        ("the asynchronous search by views", by_views, {"engine": "composed", **asynchronous}),
-        ("the plain search", by_plain_search_in_rounds, {"engine": "full"}),
-        ("--abstract", by_plain_search_in_rounds, {"engine": "full", "abstract": ABSTRACTED}),
+        ("the search by views", by_views, {"engine": "views"}),
+        ("the asynchronous search by views", by_views, {"engine": "views", **asynchronous}),
+        ("the plain search", by_plain_search_in_rounds, {"engine": "plain"}),
+        ("--abstract", by_plain_search_in_rounds, {"engine": "plain", "abstract": ABSTRACTED}),
         ("the reduced search", by_all_nodes, {"engine": "reduced"}),
         ("the asynchronous search", by_all_nodes, {"engine": "reduced", **asynchronous}),
     ):

@@ -1,4 +1,4 @@
-"""Random questions that the ``composed`` engine can answer, small enough for a full search.
+"""Random questions that the ``views`` engine can answer, small enough for a full search.
 
 That engine explores each view of the published protocol separately, and then joins the results.
 """
@@ -14,7 +14,7 @@ from poqi_core.config import ConfigError
 from poqi_core.readings import PAPER, REGISTER, Reading, with_changes
 from tests.checker.helpers.random_questions import COUNTS
 
-# The ``composed`` engine supports only one answer to the first three of these readings.  The other
+# The ``views`` engine supports only one answer to the first three of these readings.  The other
 # three matter only in the repaired protocols.
 FIXED = {"stop_after_decision", "other_view", "agree_on", "support", "lock", "outcome"}
 """Readings that random questions leave as in the profile ``paper``."""
@@ -58,7 +58,7 @@ def _drawn(random: Random, most_nodes: int) -> Question:
 
 
 def questions_for_views_of_two_samples(first_seed: int) -> Iterator[Question]:
-    """Yield random questions with two samples that the ``composed`` engine can answer.
+    """Yield random questions with two samples that the ``views`` engine can answer.
 
     There are two or three nodes, and enough views for every sample to become a conflict sample.
     """
@@ -84,7 +84,7 @@ def questions_for_views_of_two_samples(first_seed: int) -> Iterator[Question]:
 
 
 def questions_for_views(first_seed: int, most_nodes: int = 4) -> Iterator[Question]:
-    """Yield random questions with one sample that the ``composed`` engine can answer."""
+    """Yield random questions with one sample that the ``views`` engine can answer."""
     for seed in count(first_seed):
         question = _drawn(Random(seed), most_nodes)
         if obstacle_in_options(question) is None:

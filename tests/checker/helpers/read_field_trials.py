@@ -28,7 +28,7 @@ from tests.checker.helpers.partial_answers import asked, begun
 SMALL = {"nodes": 3, "case": "AB?", "views": 1}
 
 SEARCHES = {
-    "plain": (by_plain_search_in_rounds, asked(**SMALL, network="rounds", engine="full")),
+    "plain": (by_plain_search_in_rounds, asked(**SMALL, network="rounds", engine="plain")),
     "unanimous": (by_plain_search_in_rounds, asked(nodes=3, case="AA?", views=1, network="rounds")),
     "abstract": (
         by_plain_search_in_rounds,

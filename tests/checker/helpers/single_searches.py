@@ -24,7 +24,7 @@ MAJORITY = replace(PAPER, quorum="majority")
 SEARCHES = {
     "sets": {"network": "rounds"},
     "abstract": {"network": "rounds", "abstract": ("heard",)},
-    "full": {"engine": "full"},
+    "plain": {"engine": "plain"},
     "reduced": {"engine": "reduced"},
     "reduced in rounds": {"network": "rounds", "engine": "reduced"},
     "ordered": {"network": "ordered"},
@@ -49,7 +49,7 @@ def search(question: Question) -> Finding:
         ordered.explore(budget)
         violation = ordered.violations.get(entry.name)
         return ordered.list_findings(entry)[case] if violation is None else violation[1]
-    if question.engine != "auto" and not question.abstract:  # An abstraction names "full".
+    if question.engine != "auto" and not question.abstract:  # An abstraction names "plain".
         (result,) = explore(question, case, [[entry]], budget, {})
         return result.findings[entry.name]
     engine = AbstractEngine(question.abstract, [case]) if question.abstract else PlainSearchEngine()

@@ -20,7 +20,7 @@ EARLY_REWARDS = replace(NAMED, reward_when="not_rejected")
     [
         (asked(), "views leak"),
         (asked("total-order", NAMED, samples=2, byzantine=(0,), labels=1), "views leak"),
-        (asked(engine="full"), "names the engine plain"),
+        (asked(engine="plain"), "names the engine plain"),
         (asked(readings=LITERAL), "needs stop_after_decision=yes"),
         (asked(network="lossy", losses=1), "views leak"),
         (asked("agreement", samples=2), "views leak"),

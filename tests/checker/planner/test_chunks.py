@@ -20,7 +20,7 @@ from poqi_core.readings import PAPER, with_changes
 from tests.checker.helpers.late_violation import LATE, InlineExecutor
 
 README = Question(
-    4, 1, network="rounds", engine="full", samples=2, properties=properties_named(["agreement"])
+    4, 1, network="rounds", engine="plain", samples=2, properties=properties_named(["agreement"])
 )
 
 GIGABYTE = 1024
@@ -101,7 +101,7 @@ def test_no_more_workers_begin_than_there_is_room_for_this_process(spread, monke
 def test_the_run_of_a_late_case_does_not_depend_on_the_workers() -> None:
     # With two views, the search of BA? finds another run after that of AB? than alone.
     readings = with_changes(PAPER, {"quorum": "majority"})
-    question = Question(3, 1, readings, "rounds", "full", views=2, properties=(LATE,), samples=1)
+    question = Question(3, 1, readings, "rounds", "plain", views=2, properties=(LATE,), samples=1)
     (alone,) = sweep(question).results
     assert (alone.verdict, alone.predictions) == (Verdict.VIOLATED, ("BA?",))
     for limits in {"workers": 12}, {"machines": Machines(InlineExecutor(), 12, None)}:
@@ -145,7 +145,7 @@ class ShortJobs(Machines, Line):
 @pytest.mark.parametrize("limits", [{}, {"states": 10**9}])
 def test_the_run_of_a_late_case_does_not_depend_on_lost_workers(limits) -> None:
     readings = with_changes(PAPER, {"quorum": "majority"})
-    question = Question(3, 1, readings, "rounds", "full", views=2, properties=(LATE,), samples=1)
+    question = Question(3, 1, readings, "rounds", "plain", views=2, properties=(LATE,), samples=1)
     others = ShortJobs(range(1, 9))
     assert sweep(question, machines=others, **limits).results == sweep(question, **limits).results
     assert others.cases >= 8

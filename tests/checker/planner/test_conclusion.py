@@ -57,7 +57,7 @@ def test_a_fallback_counts_only_without_another_verdict(result, verdict) -> None
         ("auto", None, {}, "holds", 10),
         ("auto", None, {"agreement": 10}, "violated", 10),
         ("auto", Resource.CTRL_C, {}, "holds", 0),
-        ("full", None, {"agreement": 1}, "holds", 0),
+        ("plain", None, {"agreement": 1}, "holds", 0),
     ],
 )
 def test_a_holds_with_reductions_must_survive_runs(engine, end, violate, verdict, played, runs):

@@ -101,7 +101,7 @@ def test_a_walk_finds_a_violation_before_any_proof(monkeypatch, proved_steps):
         ({}, True),
         ({"ballots": 1}, True),
         ({"adversary_evidence": 2}, False),
-        ({"engine": "full"}, False),
+        ({"engine": "plain"}, False),
     ],
 )
 def test_no_walk_goes_beyond_the_lies_or_the_engine_that_were_asked(options, is_walked):

@@ -87,10 +87,10 @@ def test_samples_that_interact_are_noted_if_a_search_followed(reason, states, co
 @pytest.mark.parametrize(
     ("options", "states", "has_numba", "is_advised"),
     [
-        ({"engine": "full"}, 200_000, False, True),
-        ({"engine": "full"}, 199_999, False, False),
-        ({"engine": "full"}, 200_000, True, False),
-        ({"engine": "full", "network": "rounds"}, 200_000, False, False),
+        ({"engine": "plain"}, 200_000, False, True),
+        ({"engine": "plain"}, 199_999, False, False),
+        ({"engine": "plain"}, 200_000, True, False),
+        ({"engine": "plain", "network": "rounds"}, 200_000, False, False),
         ({"engine": "reduced"}, 200_000, False, False),
     ],
 )

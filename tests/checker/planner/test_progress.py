@@ -110,7 +110,7 @@ def test_the_check_of_the_code_counts_what_it_has_proved(monkeypatch) -> None:
 @pytest.mark.parametrize("start_view", [0, 2])
 def test_a_search_in_rounds_tells_how_many_views_it_has_reached(start_view, monkeypatch) -> None:
     monkeypatch.setattr(budget, "_SECONDS_BETWEEN_CHECKS", 0)
-    options = {"network": "rounds", "engine": "full", "views": 3, "start_view": start_view}
+    options = {"network": "rounds", "engine": "plain", "views": 3, "start_view": start_view}
     shown = []
     question = asked("integrity", case="ABCD", **options)
     assert answer_question(question, Limits(workers=1), lambda now: shown.append(now.views))

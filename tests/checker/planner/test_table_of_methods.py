@@ -97,7 +97,7 @@ def test_only_a_search_of_evidence_adds_abstentions(method, options, expected, o
 
 
 def test_too_many_cases_are_refused_only_if_no_property_has_a_verdict(passes) -> None:
-    question = asked("agreement,integrity", nodes=17, engine="composed")
+    question = asked("agreement,integrity", nodes=17, engine="views")
     answer = begun(question)
     with pytest.raises(TooManyInstancesError):
         searches.by_all_nodes(answer, question)
@@ -116,7 +116,7 @@ def test_the_last_number_of_cases_that_is_searched(spare, is_refused, monkeypatc
 
 def test_an_edit_that_rules_out_the_named_engine_is_refused(rules, passes) -> None:
     rules.obstacle = "views leak"
-    question = asked(engine="composed")
+    question = asked(engine="views")
     assert not methods.BY_VIEWS.applies(question, question.properties[0])
     with pytest.raises(QuestionError, match="views leak, so the search by views cannot be used"):
         methods.ask_in_order(begun(question))
@@ -125,7 +125,7 @@ def test_an_edit_that_rules_out_the_named_engine_is_refused(rules, passes) -> No
 @pytest.mark.parametrize(
     ("names", "options", "reason"),
     [
-        ("agreement", {"engine": "full"}, "names the engine plain"),
+        ("agreement", {"engine": "plain"}, "names the engine plain"),
         ("agreement", {"network": "rounds"}, "only in the asynchronous network"),
         ("agreement", {"adversary_evidence": 1}, "lies are not limited"),
         ("agreement", {"fault": SILENCE}, "lies are not limited"),

@@ -61,7 +61,7 @@ NOBODY_DECIDES = property_named("agreement")._replace(violation=find_decision, p
         (split("0/1,2", readings=PAPER), False),
         (split("0/1,2", names="termination"), False),
         (split("0/1/2", BYZANTINE, "blame-soundness"), False),
-        (split("0/1,2", engine="full"), False),
+        (split("0/1,2", engine="plain"), False),
         (replace(split("0/1,2"), properties=(NOBODY_DECIDES,)), False),
     ],
 )

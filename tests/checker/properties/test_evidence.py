@@ -59,7 +59,7 @@ def test_anonymous_signers_change_no_verdict_and_no_length(changes: dict[str, st
     # Without these limits, the default engine would not explore all nodes together.
     question = replace(small(changes, "A?B"), adversary_labels=1, adversary_evidence=2)
     assert not covers(EVIDENCE, question)
-    assert verdicts(question) == verdicts(replace(question, engine="full"))
+    assert verdicts(question) == verdicts(replace(question, engine="plain"))
 
 
 def compare_with_the_whole_search(question: Question, monkeypatch: pytest.MonkeyPatch) -> Verdicts:

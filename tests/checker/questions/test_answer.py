@@ -74,7 +74,7 @@ def test_the_counterexample_of_a_sweep_is_the_shortest_of_its_instances() -> Non
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("engine", ["reduced", "full"])
+@pytest.mark.parametrize("engine", ["reduced", "plain"])
 def test_a_budget_of_states_that_runs_out_leaves_a_property_undetermined(engine: str) -> None:
     fields = report(
         f"-n 4 -f 1 --network asynchronous --predictions A?AB --engine {engine} --max-states 3"
@@ -139,7 +139,7 @@ def test_ctrl_c_ends_the_search_and_keeps_its_results(monkeypatch: pytest.Monkey
 
 
 @pytest.mark.slow  # Runs a search.
-@pytest.mark.parametrize("engine", ["full", "reduced"])
+@pytest.mark.parametrize("engine", ["plain", "reduced"])
 def test_progress_tells_where_the_search_is(engine: str, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(budget, "_SECONDS_BETWEEN_CHECKS", 0.001)  # The search may be very short.
     small = replace(SWEPT, engine=engine, predictions=parse_patterns("?AB"))
@@ -186,15 +186,15 @@ LARGE = Question(
 )
 ENDLESS = {
     "a round of tens of thousands": Question(
-        4, 1, network="lossy", losses=1, engine="full", predictions=parse_patterns("?AAB"), views=2
+        4, 1, network="lossy", losses=1, engine="plain", predictions=parse_patterns("?AAB"), views=2
     ),
-    "sets of states": replace(LARGE, network="rounds", engine="full"),
+    "sets of states": replace(LARGE, network="rounds", engine="plain"),
     "views": LARGE,
     "views of several samples": replace(
         LARGE, samples=2, predictions=(LARGE.predictions or ()) * 2
     ),
     "views tried in rounds": replace(LARGE, network="rounds"),
-    "every interleaving": replace(LARGE, engine="full"),
+    "every interleaving": replace(LARGE, engine="plain"),
     "macro-steps": replace(LARGE, readings=replace(PAPER, stop_after_decision="no")),
     "evidence": replace(LARGE, readings=HARDENED),
     "evidence in rounds": replace(LARGE, readings=HARDENED, network="rounds"),

@@ -84,7 +84,7 @@ def test_random_properties_get_the_verdict_of_the_full_search() -> None:
         question = random_question(Random(seed))
         # Without this work for a shortest run, a longer random run may come first.
         (found,) = answer(question, Limits(shortest_work=10**10)).results
-        (full,) = answer(replace(question, engine="full")).results
+        (full,) = answer(replace(question, engine="plain")).results
         assert (found.verdict, found.steps) == (full.verdict, full.steps), seed
         verdicts[found.verdict.value] += 1
     assert min(verdicts["holds"], verdicts["violated"]) >= len(seeds) // 5
@@ -161,9 +161,7 @@ def test_a_declared_property_of_the_end_is_not_taken_for_termination() -> None:
 def test_only_a_declared_property_can_have_the_engine_composed() -> None:
     undeclared = property_named("agreement")._replace(pairwise=False)
     with pytest.raises(QuestionError, match="not declared pairwise"):
-        Question(
-            4, 1, engine="composed", properties=(undeclared,), network="asynchronous", samples=1
-        )
+        Question(4, 1, engine="views", properties=(undeclared,), network="asynchronous", samples=1)
 
 
 def test_a_random_run_shows_a_property_all_nodes() -> None:
@@ -200,7 +198,7 @@ def despite_errors(record: Record):
 )
 @pytest.mark.parametrize(
     "options",
-    [{"engine": "full"}, {"network": "rounds"}, {"predictions": parse_patterns("AB?,AB?")}],
+    [{"engine": "plain"}, {"network": "rounds"}, {"predictions": parse_patterns("AB?,AB?")}],
 )
 @pytest.mark.parametrize("pairwise", [False, True])
 def test_an_undeclared_part_of_a_record_is_read_all_the_same(read, options, pairwise) -> None:

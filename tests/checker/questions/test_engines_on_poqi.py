@@ -47,7 +47,7 @@ def test_every_engine_gives_the_same_verdicts_and_lengths() -> None:
             # No engine searches for these properties: they take a proof for each set of readings.
             searched = (one for one in question.properties if not question.assumes_timely(one))
             question = replace(question, properties=tuple(searched))
-        unreduced = answer(replace(question, engine="full"), Limits(states=states))
+        unreduced = answer(replace(question, engine="plain"), Limits(states=states))
         if unreduced.exhausted is not None:
             continue
         engines = ["reduced", "fast"]
@@ -71,7 +71,7 @@ def test_every_engine_gives_the_same_verdicts_and_lengths() -> None:
     assert len(violated) > len(PROPERTIES) / 2
 
 
-@pytest.mark.parametrize("engine", ["auto", "reduced", "full", "fast"])
+@pytest.mark.parametrize("engine", ["auto", "reduced", "plain", "fast"])
 def test_every_engine_says_if_a_run_without_faults_decides_nothing(
     engine: str, monkeypatch
 ) -> None:

@@ -41,7 +41,7 @@ def test_it_answers_what_random_runs_leave_open_and_is_not_shortened(readings, m
     found = answer(question, Limits(shortest_work=600_000))
     assert found.states == 0
     for entry, result in zip(question.properties, found.results, strict=True):
-        assert (result.method_name, result.shortest) == ("known attack", False)
+        assert (result.method_in_words, result.shortest) == ("known attack", False)
         assert violates(result.run, entry)
         assert [*mistimed_lies(result.run)] == []
 
@@ -51,7 +51,7 @@ def test_it_comes_before_the_random_runs_only_above_five_nodes(nodes, has_runs, 
     played = []
     monkeypatch.setattr(RandomRuns, "play", lambda *_: played.append(True))
     (result,) = answer(asked(nodes=nodes, **IN_ROUNDS), Limits(shortest_work=0)).results
-    assert (result.method_name, bool(played)) == ("known attack", has_runs)
+    assert (result.method_in_words, bool(played)) == ("known attack", has_runs)
 
 
 @pytest.mark.parametrize(("seconds", "verdict"), [(600, "violated"), (0, "undetermined")])
@@ -79,7 +79,7 @@ def test_it_is_played_if_the_random_runs_have_used_up_the_time(seconds, verdict,
             for options in (
                 *({"byzantine": (0,)}, {"byzantine": ()}, {"labels": 1}, {"samples": 1}),
                 *({"fault": CRASH}, {"adversary_labels": 2}, {"network": "asynchronous"}),
-                *({"names": "total-order-strict"}, {"engine": "composed"}, {"start_view": 1}),
+                *({"names": "total-order-strict"}, {"engine": "views"}, {"start_view": 1}),
                 *({"readings": HARDENED}, {"views": 1}, {"case": "AAB?,AAA?", "work": 0}),
                 *({"case": "AAB?,BBB?"}, {"work": None}),  # These ask for a shortest run.
             )
@@ -122,7 +122,7 @@ def test_random_runs_find_the_split_without_it(nodes, monkeypatch) -> None:
     monkeypatch.setattr(known_attack, "find_attacks", lambda _: [])
     question = asked("agreement,total-order", nodes=nodes, faults=nodes // 3, **IN_ROUNDS)
     found = answer(question, Limits(shortest_work=0, shrinks=False))
-    assert [result.method_name for result in found.results] == ["random run"] * 2
+    assert [result.method_in_words for result in found.results] == ["random run"] * 2
 
 
 @pytest.mark.slow

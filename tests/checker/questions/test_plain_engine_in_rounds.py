@@ -1,4 +1,4 @@
-"""The engine ``full`` in rounds: its verdicts, its limits, and its check of the default."""
+"""The engine ``plain`` in rounds: its verdicts, its limits, and its check of the default."""
 
 from collections import Counter
 from contextlib import suppress
@@ -34,7 +34,7 @@ QUICK = Limits(shortest_work=0, shrinks=False)
 
 
 def full(names: str = "agreement", **options) -> Question:
-    return asked(names, **{"network": "rounds", "engine": "full"} | options)
+    return asked(names, **{"network": "rounds", "engine": "plain"} | options)
 
 
 @pytest.mark.parametrize(
@@ -87,7 +87,7 @@ def test_a_violation_is_shrunk_and_not_called_shortest() -> None:
     (raw,), (shrunk,) = (answer(question, one).results for one in (QUICK, Limits(shortest=60)))
     assert violates(shrunk.run, *question.properties)
     assert shrunk.steps < raw.steps
-    assert (raw.shortest, shrunk.shortest, shrunk.engine) == (False, False, "full")
+    assert (raw.shortest, shrunk.shortest, shrunk.engine) == (False, False, "plain")
 
 
 def test_a_violation_ends_the_search_only_of_its_own_property() -> None:
@@ -152,7 +152,7 @@ def compare_with_the_default(question: Question) -> Counter:
     default = answer(question.about(safety), replace(QUICK, searches=question.fault != BYZANTINE))
     holding = {entry: one for entry, one in zip(safety, default.results, strict=True) if one}
     if holding:
-        second = answer(replace(question, engine="full", properties=tuple(holding)), QUICK)
+        second = answer(replace(question, engine="plain", properties=tuple(holding)), QUICK)
         assert second.verdict is Verdict.HOLDS, (second, question)
     return Counter(one.engine for one in holding.values() if not one.vacuous)
 
@@ -188,7 +188,7 @@ def test_it_refutes_no_holds_under_drawn_readings(size: tuple[int, int, int]) ->
 
 @pytest.mark.parametrize("nodes", [3, *in_soak(4)])
 def test_it_confirms_the_papers_rules_in_all_views_of_one_sample(nodes: int) -> None:
-    assert compare_with_the_default(Question(nodes, 1, network="rounds", samples=1))["composed"]
+    assert compare_with_the_default(Question(nodes, 1, network="rounds", samples=1))["views"]
 
 
 EDITS = (
@@ -210,7 +210,7 @@ def test_it_refutes_no_holds_of_drawn_edits() -> None:
             question = Question(3, 1, network="rounds", views=2, samples=1, engine="views")
             with suppress(QuestionError):  # The edit has failed the test of a premise.
                 confirmed += compare_with_the_default(question)
-    assert confirmed["composed"]
+    assert confirmed["views"]
 
 
 @pytest.mark.slow

@@ -252,7 +252,7 @@ def test_each_of_two_equal_messages_arrives(monkeypatch) -> None:
 @pytest.mark.slow
 def test_a_named_engine_gives_the_verdict_unless_it_misses_the_violation(monkeypatch) -> None:
     edit(monkeypatch, published, "timers", "return ", "return None or ")
-    question = asked("termination", case="AA?", nodes=3, network="rounds", engine="full")
+    question = asked("termination", case="AA?", nodes=3, network="rounds", engine="plain")
     assert answer(question).results[0].method is CheckMethod.STATE_SETS
     monkeypatch.setattr(plain_engine, "list_violations", lambda *_: ())
     (result,) = answer(question).results
@@ -262,7 +262,7 @@ def test_a_named_engine_gives_the_verdict_unless_it_misses_the_violation(monkeyp
 @pytest.mark.slow
 def test_a_named_engine_is_spared_a_long_search(monkeypatch) -> None:
     trust_a_rich_primary(monkeypatch)
-    found = answer(asked(case="?ABB,?ABB", network="rounds", engine="full"), Limits(seconds=60))
+    found = answer(asked(case="?ABB,?ABB", network="rounds", engine="plain"), Limits(seconds=60))
     assert (found.results[0].method, found.states) == (CheckMethod.LIAR_COPIES, 0)
 
 
@@ -305,7 +305,7 @@ def test_shipped_rules_get_the_runs_before_a_long_search_of_several_samples(monk
     [
         asked(network="rounds"),
         asked(samples=2, network="rounds", fault=SILENCE),
-        asked(samples=2, network="rounds", engine="full"),
+        asked(samples=2, network="rounds", engine="plain"),
         asked(samples=2),
     ],
     ids=["one sample", "no liar", "named engine", "by views"],

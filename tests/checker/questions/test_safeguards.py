@@ -56,7 +56,7 @@ def test_only_an_edit_of_the_checked_protocol_needs_safeguards(monkeypatch) -> N
 @pytest.mark.parametrize("network", ["asynchronous", "rounds", "ordered"])
 def test_a_check_decides_once(network, monkeypatch) -> None:
     edit_harmlessly(monkeypatch)
-    engine = "auto" if network == "ordered" else "full"
+    engine = "auto" if network == "ordered" else "plain"
     question = asked(nodes=3, byzantine=(), views=1, network=network, engine=engine)
     assert answer(question, ONE_WORKER)  # The tests of premises ask for themselves, and are kept.
     decided, decide = [], Safeguards.of

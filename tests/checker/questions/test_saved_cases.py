@@ -40,7 +40,7 @@ SMALL = Question(
     3,
     1,
     network="rounds",
-    engine="full",
+    engine="plain",
     fault=SILENCE,
     views=1,
     properties=properties_named(["agreement", "integrity"]),
@@ -51,7 +51,7 @@ SMALL = Question(
 STUCK = replace(SMALL, network="asynchronous", properties=properties_named(["termination"]))
 """Each case has a violation, and the later ones are searched for a shorter run."""
 
-BY_VIEWS = Question(3, 1, engine="composed", views=1, network="asynchronous", samples=1)
+BY_VIEWS = Question(3, 1, engine="views", views=1, network="asynchronous", samples=1)
 
 
 @pytest.fixture
@@ -111,7 +111,7 @@ def draw_question(random: Random) -> Question:
                 1,
                 readings,
                 network,
-                random.choice(["full", "reduced", "composed"]),
+                random.choice(["plain", "reduced", "views"]),
                 samples=random.choice([1, 2]) if nodes == 2 and on_label else 1,
                 views=1 if on_label else None,
                 ballots=1,

@@ -22,7 +22,7 @@ def test_sets_have_the_released_names_of_the_plain_search() -> None:
         PropertyResult("agreement", Verdict.HOLDS, method=method)
         for method in (CheckMethod.STATE_SETS, CheckMethod.FULL)
     )
-    assert (sets.engine, sets.method_name) == (single.engine, single.method_name)
+    assert (sets.engine, sets.method_in_words) == (single.engine, single.method_in_words)
     assert (sets.method.finds_shortest_runs, single.method.finds_shortest_runs) == (False, True)
 
 
@@ -40,7 +40,7 @@ def test_sets_have_the_released_names_of_the_plain_search() -> None:
 )
 def test_the_default_gives_the_answer_of_the_plain_search(names: str, options: dict) -> None:
     question = asked(names, network="rounds", **options)
-    default, plain = (answer(replace(question, engine=one), QUICK) for one in ("auto", "full"))
+    default, plain = (answer(replace(question, engine=one), QUICK) for one in ("auto", "plain"))
     assert default.methods == {CheckMethod.STATE_SETS}
     assert (default.results, default.states) == (plain.results, plain.states)
 

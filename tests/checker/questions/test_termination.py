@@ -80,7 +80,7 @@ class TestStuckStates:
 
 class TestBounds:
     @pytest.mark.parametrize("network", NETWORKS)
-    @pytest.mark.parametrize("engine", ["reduced", "full"])
+    @pytest.mark.parametrize("engine", ["reduced", "plain"])
     def test_a_bound_that_was_hit_is_neither_success_nor_a_dead_end(
         self, network: str, engine: str
     ) -> None:
@@ -179,7 +179,7 @@ def compare_with_the_oracle(first_seed: int, number: int) -> set[bool | None]:
         if compared == number:
             break
         question = replace(random_question(Random(seed)), properties=(TERMINATION,))
-        whole = replace(question, engine="full", properties=(TERMINATION, INTEGRITY))
+        whole = replace(question, engine="plain", properties=(TERMINATION, INTEGRITY))
         found_whole = answer(whole, Limits(states=250))
         stopped_early = found_whole.results[1].verdict.value != "holds"
         if found_whole.exhausted is not None or stopped_early:

@@ -268,7 +268,7 @@ def test_a_function_from_a_notebook_is_compared_with_the_one_that_it_replaces(mo
     text = inspect.getsource(published._vote_against_primary)
     run_source(with_lines(text, 2, "_ = 0"), names)
     monkeypatch.setattr(published, "_vote_against_primary", names["_vote_against_primary"])
-    options = {"nodes": 3, "faults": 1, "views": 1, "network": "rounds", "engine": "full"}
+    options = {"nodes": 3, "faults": 1, "views": 1, "network": "rounds", "engine": "plain"}
     result = poqi.check(predictions="AAA", properties="agreement", **options)
     assert (result.holds, [one.line for one in result.unreached_lines]) == (True, [2])
     assert "no run has reached this edited line" in str(result)

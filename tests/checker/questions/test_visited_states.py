@@ -33,19 +33,19 @@ def test_every_method_has_a_name_that_fits_a_table() -> None:
 
 
 @pytest.mark.parametrize(
-    ("method", "printed", "released"),
+    ("method", "name", "engine"),
     [
-        (CheckMethod.ONE_NODE, "one node alone", "exhaustive for each node"),
-        (CheckMethod.SINGLE_VIEWS, "single views", "exhaustive for each view"),
-        (CheckMethod.COMPOSED, "search by views", "compositional search"),
-        (CheckMethod.EVIDENCE, "search of evidence", "compositional search"),
-        (CheckMethod.REDUCED, "reduced search", "search with reductions"),
-        (CheckMethod.STATE_SETS, "plain search", "plain search"),
+        (CheckMethod.ONE_NODE, "one node alone", "views"),
+        (CheckMethod.SINGLE_VIEWS, "single views", "views"),
+        (CheckMethod.COMPOSED, "search by views", "views"),
+        (CheckMethod.EVIDENCE, "search of evidence", "reduced"),
+        (CheckMethod.REDUCED, "reduced search", "reduced"),
+        (CheckMethod.STATE_SETS, "plain search", "plain"),
     ],
 )
-def test_programs_keep_the_released_name_of_a_method(method, printed, released) -> None:
+def test_a_method_and_its_engine_have_the_names_of_the_manual(method, name, engine) -> None:
     result = PropertyResult("agreement", Verdict.HOLDS, method=method)
-    assert (result.method_in_words, result.method_name) == (printed, released)
+    assert (result.method_in_words, result.engine) == (name, engine)
 
 
 @pytest.mark.slow  # Runs a search.
@@ -56,7 +56,7 @@ def test_programs_keep_the_released_name_of_a_method(method, printed, released) 
         (asked(case="?AAB"), CheckMethod.COMPOSED),
         (asked("termination", case="AAAA"), CheckMethod.COMPOSED),
         (asked(nodes=2, faults=0, engine="reduced"), CheckMethod.REDUCED),
-        (asked(nodes=2, faults=0, engine="full"), CheckMethod.FULL),
+        (asked(nodes=2, faults=0, engine="plain"), CheckMethod.FULL),
     ],
     ids=lambda value: getattr(value, "name", ""),
 )
@@ -106,7 +106,7 @@ def test_the_states_within_a_view_count_once_for_all_cases_and_in_every_check() 
 
 
 def test_a_verdict_without_a_search_has_no_states() -> None:
-    (result,) = answer(asked("unanimity", nodes=2, faults=0, case="AB", engine="full")).results
+    (result,) = answer(asked("unanimity", nodes=2, faults=0, case="AB", engine="plain")).results
     assert (result.vacuous, result.states) == (True, None)
 
 

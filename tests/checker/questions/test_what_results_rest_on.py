@@ -21,7 +21,6 @@ from poqi_checker.poqi_protocol.results.check_identity import describe_code, ide
 from poqi_checker.poqi_protocol.results.code_digest import CodeDigest, is_of_user
 from poqi_checker.poqi_protocol.results.saved_cases import CaseFolder
 from poqi_checker.question import Question
-from poqi_common.old_modules import forward_old_names
 from poqi_core import history
 from poqi_core.config import Config
 from poqi_core.properties import Violation
@@ -399,16 +398,11 @@ def test_a_closure_counts_by_which_of_its_variables_are_bound() -> None:
 
 
 @pytest.mark.slow
-def test_an_import_by_an_old_name_changes_no_identity(monkeypatch) -> None:
+def test_a_hook_in_a_module_of_the_core_changes_the_identity(monkeypatch) -> None:
     edit(monkeypatch, published, "_count_commit", LINE, 2 * LINE)
-    monkeypatch.setitem(vars(history), "__getattr__", None)  # So that the end restores it.
-    del history.__getattr__
-    before = identify_check(SMALL), describe_code()
-    forward_old_names(history.__name__)
-    assert history.Outcome is history.ViewOutcome
-    assert (identify_check(SMALL), describe_code()) == before
-    history.__getattr__ = functools.partial(getattr, hardened)  # A user's own hook counts.
-    assert identify_check(SMALL) != before[0]
+    before = identify_check(SMALL)
+    monkeypatch.setitem(vars(history), "__getattr__", functools.partial(getattr, hardened))
+    assert identify_check(SMALL) != before
 
 
 @pytest.mark.slow
@@ -421,7 +415,7 @@ def test_a_changed_property_starts_again_and_a_note_says_so(tmp_path) -> None:
         mine = SMALL.properties[0]._replace(name="mine", violation=judge)
         asked = {"fault": "silence", "samples": 1, "views": 1, "network": "rounds"}
         asked["readings"] = {"quorum": "majority"}
-        return poqi.check(3, 1, [mine], engine="full", save=tmp_path, **asked)
+        return poqi.check(3, 1, [mine], engine="plain", save=tmp_path, **asked)
 
     assert ask(2).holds
     assert ask(2).notes[-1].startswith("found 6 finished cases")

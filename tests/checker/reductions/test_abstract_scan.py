@@ -167,7 +167,7 @@ def test_the_lines_of_the_abstract_search_count_as_reached(monkeypatch) -> None:
     monkeypatch.setattr(unreached_edits, "draw_cases", lambda _: ())
     added = f"    if node.id == 9:\n        return Reason.STALE\n{GUARD}"
     edit(monkeypatch, published, "on_preprepare", GUARD, added)
-    options = {"network": "rounds", "engine": "full", "fault": NONE, "abstract": FIELDS}
+    options = {"network": "rounds", "engine": "plain", "fault": NONE, "abstract": FIELDS}
     unreached = answer(asked("agreement", PAPER, 2, 0, "AA", **options)).unreached
     assert ([one.line for one in unreached.lines], unreached.is_searched) == ([11], True)
 

@@ -251,7 +251,7 @@ def test_termination_does_not_hold_of_a_run_that_is_cut() -> None:
 @pytest.mark.slow
 def test_a_property_of_an_abstracted_field_is_undetermined() -> None:
     names = "agreement,reward-consistency"
-    question = asked(names, case="AAAB", network="rounds", engine="full", fault=NONE)
+    question = asked(names, case="AAAB", network="rounds", engine="plain", fault=NONE)
     agreement, rewards = answer(replace(question, abstract=FIELDS), Limits()).results
     assert (agreement.verdict, rewards.verdict) == (Verdict.HOLDS, Verdict.UNDETERMINED)
     assert rewards.reason == Status.NEEDS_FIELD.value

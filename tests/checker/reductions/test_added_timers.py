@@ -261,7 +261,7 @@ def test_a_node_that_counts_rounds_runs_an_added_timer(monkeypatch) -> None:
     change(monkeypatch, "timers", "Closed(state.view)", "Closed(9)", module=broadcast)
     change(monkeypatch, "on_timer", first, rule + first, module=broadcast)
     question = asked("evidence-agreement", SYNCHRONOUS, 3, 0, "AAB", network="rounds")
-    assert_violated(replace(question, engine="full"))
+    assert_violated(replace(question, engine="plain"))
     assert any(random_run(question, 0, number).violated for number in range(40))
 
 

@@ -70,7 +70,7 @@ def _forget_edits(monkeypatch):
 
 @pytest.mark.slow
 def test_without_an_answer_no_node_decides_the_liars_label() -> None:
-    assert search(small(engine="full")) is Status.HOLDS
+    assert search(small(engine="plain")) is Status.HOLDS
 
 
 @pytest.mark.parametrize("options", list_searches("sets"))
@@ -85,14 +85,14 @@ def test_no_vote_waits_if_its_repeat_is_answered(monkeypatch) -> None:
     assert_violated(small(engine="reduced"))
 
 
-@pytest.mark.parametrize("name", ["sets", *as_slow("abstract", "full")])
+@pytest.mark.parametrize("name", ["sets", *as_slow("abstract", "plain")])
 def test_the_plain_search_trusts_no_test_of_what_edited_rules_ignore(name, monkeypatch) -> None:
     change(monkeypatch, *ANSWERS["early"])
     monkeypatch.setattr(premises, "ignored_events_have_no_effect", lambda _: True)
     assert_violated(small(views=2, **SEARCHES[name]))
 
 
-@pytest.mark.parametrize("options", list_searches("full"))
+@pytest.mark.parametrize("options", list_searches("plain"))
 def test_a_search_ends_and_says_why_if_a_node_records_without_end(options, monkeypatch) -> None:
     change(monkeypatch, *NO_PRIMARY, DECIDES.format(0))
     assert search(small(**options)) is Status.RECORDS_AGAIN
@@ -115,7 +115,7 @@ def test_equal_messages_of_an_ordered_round_arrive_once(monkeypatch) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("engine", ["full", "reduced"])
+@pytest.mark.parametrize("engine", ["plain", "reduced"])
 def test_a_broadcast_goes_on_after_a_message_that_is_only_answered(engine, monkeypatch) -> None:
     echo = "    return node.send(Relay(node.id, message.prediction, 0))\n    state, prediction ="
     change(monkeypatch, "on_message", "    state, prediction =", echo, module=broadcast)
@@ -226,14 +226,14 @@ def test_the_tests_of_premises_notice_an_answer(one, is_noticed, monkeypatch) ->
 # Deadlocks and endless runs
 
 
-@pytest.mark.parametrize("engine", ["full", *as_slow("reduced")])
+@pytest.mark.parametrize("engine", ["plain", *as_slow("reduced")])
 def test_the_resends_of_hardened_hide_no_deadlock(engine: str) -> None:
     options = {"fault": SILENCE, "ballots": 2, "network": "asynchronous", "engine": engine}
     assert_violated(asked("termination", HARDENED, 3, 1, "AA?", **options))
 
 
 def in_ballots(**options) -> Question:
-    options = {"network": "rounds", "engine": "full", "fault": NONE} | options
+    options = {"network": "rounds", "engine": "plain", "fault": NONE} | options
     return asked("termination", HARDENED, 2, 0, "AA", **options)
 
 
@@ -257,7 +257,7 @@ class Alarm:
     """An output that the shipped rules lack."""
 
 
-@pytest.mark.parametrize("options", [SEARCHES["sets"], SEARCHES["full"]], ids=str)
+@pytest.mark.parametrize("options", [SEARCHES["sets"], SEARCHES["plain"]], ids=str)
 @pytest.mark.slow
 def test_each_search_records_an_output_of_an_added_type(options, monkeypatch) -> None:
     for module in published, history:

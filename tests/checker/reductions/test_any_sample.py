@@ -516,7 +516,7 @@ def test_what_is_only_tested_is_tested_for_any_sample(monkeypatch, condition: st
     monkeypatch.setattr(published, "Softmax", Softmax, raising=False)
     wrong = f"    label += bool({condition})\n{DECIDES}"
     edit(monkeypatch, published, "_decide", DECIDES, wrong)
-    options = {"network": "rounds", "engine": "full", "fault": NONE, "labels": 1}
+    options = {"network": "rounds", "engine": "plain", "fault": NONE, "labels": 1}
     (result,) = answer(asked("agreement", READINGS, 3, 0, abstract=FIELDS, **options)).results
     cache.notice_edits()  # What was tested with so few events must not serve another test.
     assert bool(result) if words is None else words in result.reason
@@ -527,7 +527,7 @@ def test_what_is_only_tested_is_tested_for_any_sample(monkeypatch, condition: st
 def test_an_opaque_number_may_be_printed_but_its_text_not_stored(use, holds, monkeypatch, capsys):
     line = use.format("f'{node.state.view:>3} {node.reward!r} ' + str(node.state.sample)")
     edit(monkeypatch, published, "_decide", DECIDES, f"    {line}\n{DECIDES}")
-    options = {"network": "rounds", "engine": "full", "fault": NONE, "labels": 1}
+    options = {"network": "rounds", "engine": "plain", "fault": NONE, "labels": 1}
     assert bool(answer(asked("agreement", READINGS, 3, 1, abstract=FIELDS, **options))) == holds
     assert ("<any view> <any reward> <any sample>" in capsys.readouterr().out) == holds
 
@@ -537,7 +537,7 @@ def test_no_labels_are_renamed_for_any_sample(monkeypatch) -> None:
     """Only if all predict B, and only with some rewards, a node decides another label."""
     wrong = f"    label -= label == 1 and node.reward > 50\n{DECIDES}"
     edit(monkeypatch, published, "_decide", DECIDES, wrong)
-    options = {"network": "rounds", "engine": "full", "fault": NONE}
+    options = {"network": "rounds", "engine": "plain", "fault": NONE}
     question = asked("decided-validity", READINGS, 3, 1, abstract=FIELDS, **options)
     assert answer(replace(question, labels=1))
     assert not answer(question)
@@ -548,7 +548,7 @@ def test_an_omitted_lie_is_tested_for_any_sample(monkeypatch) -> None:
     monkeypatch.setattr(node_steps, "_EVENTS", 500)
     monkeypatch.setattr(cache, "running_code", lambda: None)
     edit(monkeypatch, *heeds("message.sample != -1 and node.state.sample > 50"))
-    options = {"network": "rounds", "engine": "full", "adversary_labels": 1}
+    options = {"network": "rounds", "engine": "plain", "adversary_labels": 1}
     question = asked("agreement", READINGS, case="AAA?", abstract=FIELDS, **options)
     (result,) = answer(question).results
     cache.notice_edits()

@@ -1,4 +1,4 @@
-"""The protocol's code meets the conditions V1, V3 and V4 of the ``composed`` engine.
+"""The protocol's code meets the conditions V1, V3 and V4 of the ``views`` engine.
 
 The engine explores each view separately, and counts the messages of similar nodes.  To do so, it
 assumes (``docs/design/search-by-views.md``):

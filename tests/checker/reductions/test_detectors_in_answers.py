@@ -48,12 +48,12 @@ def decide_on(monkeypatch, timer: str) -> None:
 @pytest.mark.parametrize(
     ("timer", "network", "engine"),
     [
-        ("TimeOut", "asynchronous", "full"),
+        ("TimeOut", "asynchronous", "plain"),
         *as_slow(
-            ("CollectionClosed", "asynchronous", "full"),
+            ("CollectionClosed", "asynchronous", "plain"),
             ("TimeOut", "asynchronous", "reduced"),
             ("TimeOut", "rounds", "reduced"),
-            ("TimeOut", "rounds", "full"),
+            ("TimeOut", "rounds", "plain"),
         ),
     ],
 )
@@ -68,7 +68,7 @@ def test_scores_in_rewards_withdraw_only_the_property_of_rewards(monkeypatch) ->
     edit(monkeypatch, published, "_decide", "reward_primary(node, decides=True)", EARNED)
     majority = replace(PAPER, quorum="majority")
     both = results_of(
-        "agreement,reward-consistency", "AAA", majority, network="rounds", engine="full"
+        "agreement,reward-consistency", "AAA", majority, network="rounds", engine="plain"
     )
     assert [result.verdict for result in both] == [Verdict.HOLDS, Verdict.UNDETERMINED]
     assert "scores" in both[1].reason
@@ -81,7 +81,7 @@ def test_scores_in_rewards_withdraw_only_the_property_of_rewards(monkeypatch) ->
 )
 def test_a_hidden_rule_withdraws_each_property(condition, reason, network, monkeypatch) -> None:
     decide_if(monkeypatch, condition)
-    options = {"network": network, "engine": "full", "adversary_labels": 1}
+    options = {"network": network, "engine": "plain", "adversary_labels": 1}
     both = results_of("integrity,reward-consistency", "A?", NAMED, **options)
     assert [(one.verdict, reason in one.reason) for one in both] == [
         (Verdict.UNDETERMINED, True)

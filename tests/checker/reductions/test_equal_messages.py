@@ -188,7 +188,7 @@ def answer_without_noting(monkeypatch) -> None:
     change(monkeypatch, "on_prepare", "relays and not log.agreed", "False")
 
 
-@pytest.mark.parametrize("engine", ["reduced", "full"])
+@pytest.mark.parametrize("engine", ["reduced", "plain"])
 def test_no_deadlock_is_reported_before_a_message_that_is_only_answered(
     engine, monkeypatch
 ) -> None:
@@ -197,7 +197,7 @@ def test_no_deadlock_is_reported_before_a_message_that_is_only_answered(
     assert search(asked("termination", readings, 3, 0, "AAA", engine=engine)) is Status.HOLDS
 
 
-@pytest.mark.parametrize("engine", ["reduced", "full"])
+@pytest.mark.parametrize("engine", ["reduced", "plain"])
 def test_an_answer_that_is_repeated_hides_no_deadlock(engine, monkeypatch) -> None:
     answer_without_noting(monkeypatch)
     assert_violated(asked("termination", PAPER, 4, 1, "AA??", fault=SILENCE, engine=engine))

@@ -102,7 +102,7 @@ def test_the_shipped_rules_stay_within_the_default_views(readings) -> None:
 @pytest.mark.slow  # Searches with a liar.
 def test_shipped_rules_pay_nothing(monkeypatch) -> None:
     monkeypatch.setattr(hidden_behaviour, "list_tested_bounds", None)
-    assert verdict_of(asked(nodes=3, case="AA?", views=1, engine="full", network="rounds"))
+    assert verdict_of(asked(nodes=3, case="AA?", views=1, engine="plain", network="rounds"))
 
 
 # Views
@@ -114,12 +114,12 @@ ALL_DIFFER = {"nodes": 3, "case": "ABC"}
 @pytest.mark.parametrize(
     ("network", "engine"),
     [
-        ("rounds", "full"),
+        ("rounds", "plain"),
         *as_slow(
             ("rounds", "auto"),
             ("rounds", "reduced"),
             ("asynchronous", "auto"),
-            ("asynchronous", "full"),
+            ("asynchronous", "plain"),
             ("ordered", "auto"),
         ),
     ],
@@ -136,10 +136,10 @@ def test_nothing_holds_if_a_node_passes_the_default_views(network, engine, monke
 @few_steps
 def test_more_views_are_searched_and_named_and_unreached_ones_do_not_count(monkeypatch) -> None:
     go_on_for(monkeypatch, 1)
-    question = asked(**ALL_DIFFER, network="rounds", engine="full", views=4)
+    question = asked(**ALL_DIFFER, network="rounds", engine="plain", views=4)
     result = verdict_of(question)
     assert (result.verdict, result.bounds) == (Verdict.HOLDS, "for one sample and 4 views")
-    assert verdict_of(asked(nodes=3, case="AAA", network="rounds", engine="full"))
+    assert verdict_of(asked(nodes=3, case="AAA", network="rounds", engine="plain"))
 
 
 @pytest.mark.slow  # Tests edited rules.
@@ -148,7 +148,7 @@ def test_a_violation_in_a_further_view_is_found(monkeypatch) -> None:
     conflict = "        _declare_conflict(node)"
     edit(monkeypatch, published, "_reject_if_outvoted", conflict, "        pass")
     decide_if(monkeypatch, "node.state.view == 3 and node.label == 1")
-    question = asked("unanimity", nodes=3, case="BB?", network="rounds", engine="full", views=4)
+    question = asked("unanimity", nodes=3, case="BB?", network="rounds", engine="plain", views=4)
     edit(monkeypatch, published, "on_preprepare", "== label_of(own)", "!= label_of(own)")
     assert verdict_of(question).verdict is Verdict.VIOLATED
 
@@ -157,7 +157,7 @@ def test_a_violation_in_a_further_view_is_found(monkeypatch) -> None:
 @few_steps
 def test_a_harmless_edit_keeps_its_search_by_views_with_more_views(monkeypatch) -> None:
     harmless(monkeypatch)
-    question = asked(nodes=3, faults=1, case="?AA", views=5, engine="composed", network="rounds")
+    question = asked(nodes=3, faults=1, case="?AA", views=5, engine="views", network="rounds")
     found = answer(question, Limits(workers=1))
     assert found.results[0].summary == "holds for one sample and 5 views"
     alarms = describe_alarms(Scope("paper", question, found))
@@ -182,9 +182,9 @@ NEXT_SAMPLE = "message.sample == node.state.sample + 1 and reason is Reason.EARL
 @pytest.mark.parametrize(
     ("condition", "reason", "engine"),
     [
-        (SURE, "scores change", "full"),
+        (SURE, "scores change", "plain"),
         (SURE, "scores change", "auto"),
-        (NEXT_SAMPLE, "a sample beyond", "full"),
+        (NEXT_SAMPLE, "a sample beyond", "plain"),
     ],
 )
 @pytest.mark.slow  # Tests edited rules.

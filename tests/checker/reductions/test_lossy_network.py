@@ -40,7 +40,7 @@ def compare(question: Question, states: int | None = None) -> Counter:
     limits = Limits(states=states, shortest_work=0, shrinks=False)
     # With liars, the search keeps its domination, which test_lock_step_search.py compares.
     has_liars = question.fault.forges and question.has_faulty_nodes
-    plain = answer(replace(question, engine="reduced" if has_liars else "full"), limits)
+    plain = answer(replace(question, engine="reduced" if has_liars else "plain"), limits)
     compared = Counter()
     if plain.verdict is Verdict.UNDETERMINED:
         return compared

@@ -80,7 +80,7 @@ def test_no_violated_property_is_skipped_or_called_vacuous() -> None:
 
 @pytest.mark.parametrize("case", ["?AB,?AA", "?AA,?AB"])
 def test_unanimity_is_checked_if_only_one_sample_is_unanimous(case: str) -> None:
-    options = {"network": "rounds", "engine": "full", "views": 1, "adversary_labels": 2}
+    options = {"network": "rounds", "engine": "plain", "views": 1, "adversary_labels": 2}
     assert verdict_of(asked("unanimity", PAPER, 3, 0, case, **options)) is Verdict.VIOLATED
 
 
@@ -114,11 +114,11 @@ def test_each_case_is_a_listed_one_with_renamed_labels(has_order: bool) -> None:
 
 def test_a_label_that_liars_lack_gets_cases_of_its_own() -> None:
     question = asked("unanimity", PAPER, 3, 0, byzantine=(0,), views=1, adversary_labels=1)
-    assert verdict_of(replace(question, engine="full")) is Verdict.VIOLATED
+    assert verdict_of(replace(question, engine="plain")) is Verdict.VIOLATED
 
 
 def test_signed_messages_are_seen_if_only_one_property_reads_them() -> None:
-    question = asked("participation,agreement", PAPER, 4, 1, "AABB", engine="full", views=2)
+    question = asked("participation,agreement", PAPER, 4, 1, "AABB", engine="plain", views=2)
     assert verdict_of(question) is Verdict.VIOLATED
 
 
@@ -134,7 +134,7 @@ def test_a_quote_is_found_that_only_one_of_the_edits_reads(monkeypatch) -> None:
 
 
 def test_termination_does_not_hold_if_only_some_nodes_pass_the_bounds() -> None:
-    options = {"network": "rounds", "engine": "full", "views": 1, "fault": CRASH}
+    options = {"network": "rounds", "engine": "plain", "views": 1, "fault": CRASH}
     assert (
         verdict_of(asked("termination", TIMEOUTS, 4, 1, "?AAA", **options)) is Verdict.UNDETERMINED
     )

@@ -39,7 +39,7 @@ def test_composed_views_keep_the_samples_apart(patterns: str, violated: set[str]
             one.name: one.verdict
             for one in answer(replace(question, engine=engine), Limits()).results
         }
-        for engine in ("composed", "reduced")
+        for engine in ("views", "reduced")
     )
     assert composed == plain
     assert {name for name in plain if plain[name].value == "violated"} >= violated

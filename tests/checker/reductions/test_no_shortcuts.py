@@ -35,12 +35,12 @@ def _every_test_passes(monkeypatch) -> None:
 @pytest.mark.parametrize(
     "options",
     [
-        {"network": "rounds", "engine": "full"},
+        {"network": "rounds", "engine": "plain"},
         {"network": "rounds", "engine": "reduced"},
         {"network": "rounds", "abstract": ("rewards",)},
         {"network": "lossy", "losses": 1, "engine": "reduced"},
         {"engine": "reduced"},
-        {"engine": "full"},
+        {"engine": "plain"},
     ],
     ids=str,
 )

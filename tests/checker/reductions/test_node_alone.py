@@ -60,7 +60,7 @@ def test_the_plain_search_agrees(question: Question, monkeypatch) -> None:
     monkeypatch.setattr(Effort, "is_one_quick_case", False)
     assert holds_alone(question)
     (alone,) = answer(question).results
-    (plain,) = answer(replace(question, engine="full")).results
+    (plain,) = answer(replace(question, engine="plain")).results
     assert replace(alone, method=plain.method) == plain
 
 

@@ -163,7 +163,7 @@ def search_plainly(question: Question, most: int) -> dict[str, int | None] | Non
         if question.network == "rounds":
             plain = plain_rounds.PlainRounds(*question.instances(), most)
             return plain.shortest if plain.complete else None
-        found = answer(replace(question, engine="full"), Limits(states=most))
+        found = answer(replace(question, engine="plain"), Limits(states=most))
         return None if found.exhausted else {result.name: result.steps for result in found.results}
 
 

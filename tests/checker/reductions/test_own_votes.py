@@ -86,7 +86,7 @@ def test_each_engine_finds_a_violation_that_needs_own_votes(engine: str) -> None
     )
     (found,), (plain,) = (
         answer(replace(question, engine=one), Limits(shortest_work=10**9)).results
-        for one in (engine, "full")
+        for one in (engine, "plain")
     )
     assert found.steps == plain.steps
     arrivals = (one for one in found.run.deliveries if isinstance(one.event, Received))

@@ -1,4 +1,4 @@
-"""The shipped rules meet the premises of the ``composed`` engine, under any supported readings.
+"""The shipped rules meet the premises of the ``views`` engine, under any supported readings.
 
 ``tests/test_edited_rules.py`` has edits that break them.
 """

@@ -36,6 +36,6 @@ def test_a_quick_holds_is_confirmed_by_the_plain_or_the_reduced_search(name, mon
     holding = [entry for entry, result in results if result]
     assert holding, "nothing holds, so bring the question up to date"
     with_safeguards(monkeypatch, are_rules_edited=True)
-    engine = "full" if question.network == "rounds" else "reduced"
+    engine = "plain" if question.network == "rounds" else "reduced"
     for result in answer(replace(question.about(holding), engine=engine), QUICKLY).results:
         assert result.verdict is Verdict.HOLDS, f"{result.name} holds only by a shortcut"

@@ -130,7 +130,7 @@ def test_the_induction_over_samples_is_watched_too(monkeypatch) -> None:
 def test_workers_and_saved_cases_give_no_holds_either(monkeypatch, tmp_path: Path) -> None:
     # Only the cases with another liar than the first read it, and workers search these.
     decide_if(monkeypatch, "message.node == 2 and node.state.log.objected and message.reward == 7")
-    options = {"network": "rounds", "engine": "full", "views": 1, "workers": 2, "save": tmp_path}
+    options = {"network": "rounds", "engine": "plain", "views": 1, "workers": 2, "save": tmp_path}
     for _ in range(2):
         result = poqi.check(3, 1, "agreement", samples=1, **options)
         assert result.verdicts["agreement"] == "undetermined"
@@ -139,7 +139,7 @@ def test_workers_and_saved_cases_give_no_holds_either(monkeypatch, tmp_path: Pat
 
 def test_no_run_is_called_shortest_if_a_lie_is_missing(monkeypatch) -> None:
     decide_if(monkeypatch, "message.reward > 7")
-    result = search("reduced", Limits(shrinks=False), predictions=None, engine="full")
+    result = search("reduced", Limits(shrinks=False), predictions=None, engine="plain")
     assert (result.verdict, result.shortest) == (Verdict.VIOLATED, False)
 
 
@@ -332,7 +332,7 @@ def test_an_event_that_no_search_knows_leaves_no_holds(tmp_path: Path) -> None:
     assert (result["verdict"], "event Tick" in result["reason"]) == ("undetermined", True)
 
 
-@pytest.mark.parametrize("engine", ["auto", "full", "reduced"])
+@pytest.mark.parametrize("engine", ["auto", "plain", "reduced"])
 @pytest.mark.parametrize("is_read", [False, True])
 def test_an_added_field_of_an_event_matters_once_it_is_read(is_read, engine, tmp_path) -> None:
     late = "class Sample", "| Batch\n", "| Batch\n    late: bool = False\n"

@@ -1,4 +1,4 @@
-"""Tests of the ``composed`` engine, which explores each view separately and joins the views."""
+"""Tests of the ``views`` engine, which explores each view separately and joins the views."""
 
 from collections import Counter
 from dataclasses import replace
@@ -29,7 +29,7 @@ UNSAFE = {"view-consistency", "reward-consistency", "termination"}
 def composed(nodes: int, faults: int, pattern: str | None = None) -> Question:
     predictions = None if pattern is None else parse_patterns(pattern)
     return Question(
-        nodes, faults, engine="composed", predictions=predictions, network="asynchronous", samples=1
+        nodes, faults, engine="views", predictions=predictions, network="asynchronous", samples=1
     )
 
 
@@ -73,7 +73,7 @@ def test_agreement_breaks(nodes: int, patterns: str) -> None:
     question = Question(
         nodes,
         1,
-        engine="composed",
+        engine="views",
         predictions=predictions,
         samples=samples,
         network="asynchronous",
@@ -110,12 +110,12 @@ def test_shortest_runs_are_only_searched_in_instances_that_can_have_them() -> No
     assert found.states < 1_000
     (early,) = answer(replace(question, nodes=5), Limits(states=100)).results
     assert early.verdict.value == "violated", "a verdict does not wait for a shortest run"
-    assert (early.shortest, early.engine) == (False, "composed")
+    assert (early.shortest, early.engine) == (False, "views")
 
 
 @pytest.mark.slow  # Runs a search.
 def test_composed_views_find_the_same_counterexamples_as_the_reduced_engine() -> None:
-    """The ``composed`` and ``reduced`` engines are compared on random variants of the protocol.
+    """The ``views`` and ``reduced`` engines are compared on random variants of the protocol.
 
     Each question covers all predictions of the honest nodes, and every choice of the faulty nodes.
     """
@@ -141,7 +141,7 @@ def test_composed_views_find_the_same_counterexamples_as_the_reduced_engine() ->
 
 @pytest.mark.slow  # Runs a search.
 def test_in_rounds_composed_views_never_contradict_the_engine_for_rounds() -> None:
-    """In lock-step rounds, the ``composed`` engine agrees with ``reduced`` or gives no verdict.
+    """In lock-step rounds, the ``views`` engine agrees with ``reduced`` or gives no verdict.
 
     It answers ``undetermined`` if it finds a violation in the asynchronous network, but cannot
     replay the run in rounds.
@@ -157,7 +157,7 @@ def test_in_rounds_composed_views_never_contradict_the_engine_for_rounds() -> No
         if not (obstacle_in_options(question) or obstacle_to_views(question.config))
     )
     for question in islice(closed, 8):
-        inside = replace(question, network="rounds", engine="composed", properties=())
+        inside = replace(question, network="rounds", engine="views", properties=())
         flat = answer(replace(inside, engine="reduced", properties=inside.properties))
         for mine, theirs in zip(answer(inside).results, flat.results, strict=True):
             known[mine.verdict.value] += 1

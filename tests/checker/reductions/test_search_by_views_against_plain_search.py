@@ -1,4 +1,4 @@
-"""The ``composed`` engine finds the same records, violations and worst cases as a full search.
+"""The ``views`` engine finds the same records, violations and worst cases as a full search.
 
 The engine explores each view of the published protocol separately, and joins the views into runs.
 A full search explores all nodes together, in every order of events.
@@ -158,7 +158,7 @@ def test_composed_views_show_what_the_unreduced_engine_sees() -> None:
 
 
 def covers(found: Records, missing: Records, watched: Collection[int]) -> bool:
-    """Return whether a state found by the ``composed`` engine subsumes a state that it omits.
+    """Return whether a state found by the ``views`` engine subsumes a state that it omits.
 
     Args:
         found: the record of each honest node in the state that the engine finds.
@@ -178,7 +178,7 @@ def covers(found: Records, missing: Records, watched: Collection[int]) -> bool:
 
 
 def assert_shown(instance: Instance, everything: Set[Records], watched: Collection[int]) -> None:
-    """Compare the records that the ``composed`` engine finds with those in ``everything``.
+    """Compare the records that the ``views`` engine finds with those in ``everything``.
 
     The engine may omit a state if it finds another one that subsumes it (:func:`covers`).
 
@@ -210,7 +210,7 @@ def assert_shown(instance: Instance, everything: Set[Records], watched: Collecti
 
 @pytest.mark.slow  # Runs a search.
 def test_two_samples_show_what_the_unreduced_engine_sees() -> None:
-    """With two samples, the ``composed`` engine finds the same records as a full search."""
+    """With two samples, the ``views`` engine finds the same records as a full search."""
     violated: set[str] = set()
     number, states = scaled(ci=(4, 600), soak=(12, 1_500))
     flats = islice(unreduced(questions_for_views_of_two_samples(0), states), number)

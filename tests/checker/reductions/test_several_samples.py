@@ -120,7 +120,7 @@ def test_each_run_is_within_the_bounds(monkeypatch, options: dict) -> None:
     ("options", "error"),
     [
         ({"engine": "reduced"}, "needs engine='plain', not reduced"),
-        ({"engine": "composed"}, "needs engine='plain', not views"),
+        ({"engine": "views"}, "needs engine='plain', not views"),
         ({"network": "asynchronous"}, "needs network='rounds'"),
         ({"network": "lossy", "losses": 1}, "needs network='rounds'"),
         ({"network": "ordered"}, "needs network='rounds'"),
@@ -129,7 +129,7 @@ def test_each_run_is_within_the_bounds(monkeypatch, options: dict) -> None:
 )
 def test_outside_the_plain_search_only_any_number_of_samples_is_refused(options, error) -> None:
     question = asked(network="rounds", abstract=("sample",))
-    assert question.engine == "full"
+    assert question.engine == "plain"
     with pytest.raises(QuestionError, match=error):
         replace(question, **options)
     real = {"network": "rounds"} | options

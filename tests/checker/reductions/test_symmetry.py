@@ -48,7 +48,7 @@ QUESTIONS = {
     "any label": PUBLISHED,
     "one label": replace(PUBLISHED, adversary_labels=1),
     "two of three labels": replace(PUBLISHED, nodes=3, adversary_labels=2, labels=3),
-    "composed views": replace(PUBLISHED, faults=1, adversary_labels=1, engine="composed"),
+    "composed views": replace(PUBLISHED, faults=1, adversary_labels=1, engine="views"),
     "rounds": replace(PUBLISHED, adversary_labels=1, network="rounds"),
     "two samples": replace(TWO_SAMPLES, adversary_labels=1),
     "evidence": replace(REPAIRED, adversary_labels=1),
@@ -90,7 +90,7 @@ def test_a_sweep_from_one_start_view_covers_every_other() -> None:
         PAPER,
         labels=2,
         adversary_labels=1,
-        engine="composed",
+        engine="views",
         network="asynchronous",
         samples=1,
     )

@@ -28,7 +28,7 @@ def test_what_is_refused(arguments: dict, error: str) -> None:
 def test_any_sample_refuses_a_users_property_under_the_name_of_one_that_it_covers() -> None:
     mine = property_named("agreement")._replace(violation=lambda records, predicted: None)
     with pytest.raises(ValueError, match="cannot check agreement"):
-        Question(3, 1, network="rounds", engine="full", properties=(mine,), abstract=("sample",))
+        Question(3, 1, network="rounds", engine="plain", properties=(mine,), abstract=("sample",))
 
 
 @pytest.mark.slow

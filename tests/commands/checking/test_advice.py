@@ -72,7 +72,7 @@ def test_the_advice_about_termination(options, capsys) -> None:
 )
 def test_the_advice_for_every_network_and_fault(protocol, capsys) -> None:
     networks = "", "--network asynchronous", "--network lossy --losses 1"
-    others = "", "--fault crash", "--fault none", "--byzantine none", "--engine views"
+    others = "", "--fault crash", "--fault none", "--faulty-nodes none", "--engine views"
     questions = map(" ".join, product([protocol], networks, others))
     assert [text for question in questions for text in refused_advice(question, capsys)] == []
 

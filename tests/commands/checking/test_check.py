@@ -50,7 +50,7 @@ def ask(capsys: Capture, question: str, status: int) -> Answer:
 @pytest.mark.slow  # Shrinks runs.
 def test_five_nodes_can_be_split_by_a_faulty_primary(capsys: Capture) -> None:
     """Among five nodes, two quorums of three may overlap in the faulty primary alone."""
-    command = "check --nodes 5 --faulty 1 --property agreement --predictions ?AABB --views 1"
+    command = "check --nodes 5 -f 1 --property agreement --predictions ?AABB --views 1"
     command += " --network asynchronous"
     assert main([*command.split(), "--verbose"]) == 1
     out, err = capsys.readouterr()
@@ -128,7 +128,7 @@ def test_four_of_seven_is_a_dead_zone(capsys: Capture) -> None:
 @pytest.mark.parametrize(
     ("budget", "resource"), [("--max-states 3", "states"), ("--max-seconds 0.000001", "time")]
 )
-@pytest.mark.parametrize("engine", ["reduced", "full"])
+@pytest.mark.parametrize("engine", ["reduced", "plain"])
 def test_a_budget_that_runs_out_is_neither_success_nor_failure(
     capsys: Capture, engine: str, budget: str, resource: str
 ) -> None:

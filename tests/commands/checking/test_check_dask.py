@@ -116,7 +116,7 @@ WAITING = """
 import sys, poqi
 from distributed import Client
 
-asked = {"network": "rounds", "views": 1, "samples": 2, "engine": "full", "fault": "silence"}
+asked = {"network": "rounds", "views": 1, "samples": 2, "engine": "plain", "fault": "silence"}
 with Client(sys.argv[1]) as client:
     spread = poqi.check(3, 1, "integrity", executor=client, faulty_nodes=[2], **asked)
 assert str(spread) == str(poqi.check(3, 1, "integrity", faulty_nodes=[2], workers=1, **asked))
@@ -248,7 +248,7 @@ from poqi_core.properties import Property
 from tests.checker.helpers.late_violation import find_late_decision
 
 own = Property("own", "as it says", Facet.HISTORY, lambda *run: find_late_decision(*run))
-asked = {"network": "rounds", "views": 1, "samples": 1, "engine": "full", "first": True}
+asked = {"network": "rounds", "views": 1, "samples": 1, "engine": "plain", "first": True}
 asked |= {"readings": {"quorum": "majority"}, "faulty_nodes": [2]}
 with Client(sys.argv[1]) as client:
     alone = poqi.check(3, 1, own, **asked)

@@ -238,7 +238,7 @@ def test_a_trace_is_shrunk_on_the_file_of_its_protocol(
         ),
         (
             PROTOCOL,
-            ["--engine", "composed"],
+            ["--engine", "views"],
             "the engine views can check only PoQI's own protocol",
         ),
         (PROTOCOL + "other = Protocol([Light])", [], "has several protocols; name one of them: "),

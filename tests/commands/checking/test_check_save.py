@@ -57,7 +57,7 @@ def test_a_check_that_saves_nothing_promises_progress_only_after_ctrl_c(
 @pytest.mark.slow
 def test_the_function_shares_the_folder_of_the_command(tmp_path) -> None:
     report(f"{SAFETY} --save {tmp_path}")
-    asked = {"fault": "silence", "samples": 1, "network": "rounds", "engine": "full"}
+    asked = {"fault": "silence", "samples": 1, "network": "rounds", "engine": "plain"}
     result = poqi.check(3, 1, "agreement", views=1, save=str(tmp_path), **asked)
     assert "note: found 6 finished cases" in str(result)
     with pytest.raises(ValueError, match="views is 1 there, and 2 here"):

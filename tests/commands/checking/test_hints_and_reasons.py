@@ -98,7 +98,7 @@ def test_a_printed_command_repeats_the_options_that_matter(protocol: str, option
 )
 def test_participation_has_a_verdict_if_a_node_can_crash(network: str, verdict: str) -> None:
     question = f"-n 4 -f 1 --network {network} --fault crash --predictions ABB? --views 2"
-    for engine in "auto", "full":
+    for engine in "auto", "plain":
         found = report(
             f"{question} --reading timeout=vote --property participation --first --engine {engine}"
         )

@@ -89,8 +89,8 @@ def test_with_three_nodes_only_a_holds_carries_over_from_rounds() -> None:
     assert [(one["verdict"], one["method"], one["vacuous"]) for one in found["results"]] == [
         ("holds", "assumed", False),
         ("holds", "ordered search", False),
-        ("holds", "exhaustive for each node", False),
-        ("holds", "exhaustive for each view", False),
+        ("holds", "one node alone", False),
+        ("holds", "single views", False),
         ("violated", "random run", False),
     ]
     assert found["instances_finished"] == found["instances"] == 3 * 2**3
@@ -101,7 +101,7 @@ def test_with_three_nodes_only_a_holds_carries_over_from_rounds() -> None:
 @pytest.mark.slow
 def test_vacuous_carries_over() -> None:
     (result,) = report("-n 4 -f 1 --samples 1 --network ordered --property integrity")["results"]
-    assert (result["vacuous"], result["method"]) == (True, "exhaustive for each view")
+    assert (result["vacuous"], result["method"]) == (True, "single views")
     assert "--network ordered" in result["command"]
 
 

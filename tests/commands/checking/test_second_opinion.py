@@ -1,4 +1,4 @@
-"""A ``holds`` leads to the engine ``full``, hints keep an engine, and methods follow verdicts."""
+"""A ``holds`` leads to the engine ``plain``, hints keep an engine, and methods follow verdicts."""
 
 from dataclasses import replace
 
@@ -55,7 +55,7 @@ ROUNDS = asked(network="rounds")
 @pytest.mark.parametrize(
     "change",
     [
-        {"engine": "full"},
+        {"engine": "plain"},
         {"network": "asynchronous"},
         {"network": "lossy", "losses": 1},
         {"readings": HARDENED},
@@ -81,7 +81,7 @@ def test_the_printed_command_answers(capsys) -> None:
     main(["check", "--verbose", *options.split()])
     *_, command = commands_in(capsys.readouterr().out.splitlines())
     (result,) = report(command.removeprefix("poqi check"))["results"]
-    assert (result["verdict"], result["engine"]) == ("holds", "full")
+    assert (result["verdict"], result["engine"]) == ("holds", "plain")
 
 
 @pytest.mark.parametrize("engine", ["auto", "plain", "reduced", "views"])
@@ -97,6 +97,6 @@ def test_every_hint_keeps_the_engine(engine: str) -> None:
 
 
 def test_a_hint_says_so_if_the_engine_would_refuse_it() -> None:
-    question = asked(engine="composed", network="rounds", samples=2)
+    question = asked(engine="views", network="rounds", samples=2)
     check = follow_ups.suggest_check("paper", question, "termination")
     assert (check.change, "--engine" in check.command) == ("without the engine views", False)

@@ -89,7 +89,7 @@ def test_only_the_command_takes_sigterm_and_only_while_it_checks(monkeypatch) ->
         fault="silence",
         views=1,
         samples=1,
-        engine="full",
+        engine="plain",
         network="asynchronous",
     )
     assert handlers == {signal.SIG_DFL}

@@ -47,7 +47,7 @@ def test_only_the_quick_methods_of_an_edited_paper_are_marked(monkeypatch) -> No
     ("options", "ending"),
     [
         ({"network": "rounds"}, "--network rounds --property agreement --engine plain"),
-        ({"engine": "composed"}, "asynchronous --property agreement --engine reduced"),
+        ({"engine": "views"}, "asynchronous --property agreement --engine reduced"),
         ({"network": "lossy", "losses": 1}, "--losses 1 --property agreement --engine reduced"),
         (
             {"network": "rounds", "abstract": ("heard",)},

@@ -377,7 +377,7 @@ def test_under_load_with_kills_a_node_needs_no_more_and_more(tmp_path: Path) -> 
     ("arguments", "says"),
     [
         (["create", "{folder}"], "exists; name a new folder"),
-        (["create", "x", "--nodes", "3", "--faulty", "1"], "0 of 3 nodes may lie, not 1"),
+        (["create", "x", "--nodes", "3", "-f", "1"], "0 of 3 nodes may lie, not 1"),
         (
             ["create", "x", "--model", "my.model"],
             "'my.model' is not a model; write module:function",

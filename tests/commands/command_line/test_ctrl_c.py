@@ -27,7 +27,7 @@ ONE = (
 )
 CHECKS = {
     SWEEP: r"#*\.+ \d+ of 128 cases, [0-9,]+ states, [0-9,]+/s",
-    f"{ONE} full": r"[0-9,]+ states, [0-9,]+/s, frontier [0-9,]+, depth \d+, \d+ MiB",
+    f"{ONE} plain": r"[0-9,]+ states, [0-9,]+/s, frontier [0-9,]+, depth \d+, \d+ MiB",
     f"{ONE} fast": r"[0-9,]+ states, ",
 }
 OTHERS = {
@@ -110,7 +110,7 @@ with patch({function!r}, disturbed):
 def check_with_presses(folder, function, presses):
     """Run a check with ``python -m``; the code ``presses`` runs before the named ``function``."""
     (folder / "pressing.py").write_text(PRESSING.format(function=function, presses=presses))
-    check = f"{ONE} full --max-states 100 --workers 1"
+    check = f"{ONE} plain --max-states 100 --workers 1"
     command = [sys.executable, "-m", "pressing", *check.split()]
     return subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=60)
 

@@ -150,9 +150,7 @@ def test_a_long_help_names_every_option_and_can_explain_them_all(
     "command", ["check", "simulate", "compare", "explore", "certify", "evaluate"]
 )
 def test_f_and_the_faulty_nodes_have_one_spelling_in_every_command(command: str, capsys) -> None:
-    old_f = "--assumed-faults" if command == "evaluate" else "--faulty"
-    old_nodes = "--faulty-nodes" if command in ("certify", "evaluate") else "--byzantine"
-    today = arguments_of(command, ["-f", "1", "--faulty-nodes", "0"])
-    assert today == arguments_of(command, [old_f, "1", old_nodes, "0"])
-    assert main([command, "--help-all"]) == 0
-    assert not re.search(r"--faulty\b[^-]|--assumed-faults|--byzantine", capsys.readouterr().out)
+    assert arguments_of(command, ["-f", "1", "--faulty-nodes", "0"]).faults == 1
+    for other in "--faulty", "--assumed-faults", "--byzantine":
+        assert main([command, "-f", "1", other, "1"]) == 2
+        assert f"unrecognized arguments: {other}" in capsys.readouterr().err

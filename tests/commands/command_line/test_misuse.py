@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from poqi.command_line.errors import failure
 from poqi.main import main
 from poqi_common.errors import install_hint
 
@@ -23,8 +24,8 @@ check -n 4 -f 4                           | f must be from 0 to 3, not 4
 check -n 4 -f 1 --predictions ?AA         | pattern ?AA has 3 letters for 4 nodes
 check -n 4 -f 1 --predictions ?AAx        | 'x' at place 4 of pattern '?AAx' is not a label
 check -n 4 -f 1 --predictions ?AAB,A?AB   | patterns ?AAB and A?AB have ? for different nodes
-check -n 4 -f 1 --byzantine 4             | node 4 does not exist; the nodes are 0 to 3
-check -n 4 -f 1 --byzantine 0,x           | --faulty-nodes '0,x' is not a list of nodes
+check -n 4 -f 1 --faulty-nodes 4             | node 4 does not exist; the nodes are 0 to 3
+check -n 4 -f 1 --faulty-nodes 0,x           | --faulty-nodes '0,x' is not a list of nodes
 check -n 4 -f 1 --partition 0,1           | --partition:
 check -n 4 -f 1 --property terminaton     | did you mean termination?
 check -n 4 -f 1 --profile hopeful         | invalid choice: 'hopeful'
@@ -54,7 +55,7 @@ check -n 4 -f 1 --profile hardened --members 0,1,2,4  | node 4 does not exist
 check -n 4 -f 1 --profile hardened --members 0,1,2,2  | no node can be listed twice
 check -n 4 -f 1 --profile hardened --members 0,1,2,x  | 'x' is not the number of a node
 check -n 4 -f 4 --profile hardened --members 0,1,2    | f must be from 0 to 3, not 4
-check -n 4 -f 1 --profile hardened --members 0,1,2 --byzantine 0 | more faulty nodes would stay
+check -n 4 -f 1 --profile hardened --members 0,1,2 --faulty-nodes 0 | more faulty nodes would stay
 check -n 4 -f 1 --labels 3 --predictions ?AAB | --predictions already fixes the labels
 check -n 4 -f 1 --profile hardened --views 2 | --views applies only to the published protocol
 check -n 4 -f 1 --network lossy           | say how many messages --network lossy may lose
@@ -73,7 +74,7 @@ evaluate --faulty-nodes 7                 | there is no node 7; the nodes are 0 
 evaluate --faulty-nodes 0,1,2,3,4,5,6     | all 7 nodes are faulty
 evaluate --faulty-nodes 1,1               | names a node twice
 evaluate --faulty-nodes vgg12             | no node called 'vgg12'; did you mean vgg1
-evaluate --assumed-faults 7               | f must be from 0 to 6
+evaluate -f 7               | f must be from 0 to 6
 evaluate --samples 0                      | --samples must be from 1 to 10000, not 0
 evaluate --amplitude 0                    | the amplitude must be a positive number
 evaluate --seed -1                        | the seed must be a whole number from 0
@@ -124,6 +125,7 @@ def test_a_missing_package_is_named_with_what_installs_it(
     program = f"""
 import sys
 sys.modules[{package!r}] = None
+from poqi.command_line.errors import failure
 from poqi.main import main
 sys.exit(main({command.split()}))
 """
@@ -132,3 +134,24 @@ sys.exit(main({command.split()}))
     assert ran.stderr.endswith(
         f"this needs {package}, which is not installed; {install_hint(extra)}\n"
     )
+
+
+@pytest.mark.parametrize(
+    ("missing", "is_installed", "folder"),
+    [
+        ("poqi_ensembles", False, "ensembles"),
+        ("poqi_custom.model", False, "extensions"),
+        ("poqi_ensembles.typo", True, None),
+        ("another_package", True, None),
+    ],
+)
+def test_only_a_package_that_the_installation_lacks_asks_for_a_new_one(
+    missing, is_installed, folder, monkeypatch
+) -> None:
+    if not is_installed:
+        monkeypatch.delitem(sys.modules, missing.partition(".")[0])
+    with pytest.raises(ModuleNotFoundError) as caught:
+        raise ModuleNotFoundError("no such module", name=missing)
+    message, status = failure(caught.value, ["evaluate"])
+    assert re.findall(r"needs the folder (\w+)/", message) == ([folder] if folder else [])
+    assert status == (2 if folder else 4)

@@ -8,7 +8,6 @@ from poqi.checking.question_warnings import IN_COMPARISON
 from poqi.command_line.dispatch import arguments_of
 from poqi.commands import module_of
 from poqi.help import Parser
-from poqi.old_names import OLD_SPELLINGS
 from poqi_common.errors import CommandError
 
 
@@ -26,11 +25,9 @@ def refusal(line: str) -> str:
 @pytest.mark.parametrize(
     ("line", "named", "hint"),
     [
-        ("check -n 7 -f 2 --faulty 1", "-f and --faulty", "--faulty-nodes"),
-        ("certify --faulty=1 -f 2", "--faulty and -f", "--faulty-nodes"),
-        ("experiment -f 2 --faulty 1", "-f and --faulty", "counts"),
+        ("check -n 7 --nodes=4", "-n and --nodes", "counts"),
+        ("experiment -f 2 -f 1", "-f has", "counts"),
         ("check --samples 1 --samples 2 --samples 1", "--samples has", "counts"),
-        ("simulate --byzantine 0 --faulty-nodes 1", "--byzantine and --faulty-nodes", "counts"),
         ("show --svg a.svg x.json --svg b.svg", "--svg has", "counts"),
         ("evaluate --profile paper --profile hardened", "--profile has", "poqi experiment"),
     ],
@@ -43,11 +40,11 @@ def test_two_different_values_get_one_warning(line, named, hint, capsys) -> None
 
 
 def test_the_last_value_counts_as_before() -> None:
-    assert parse("check -f 2 --faulty 1").faulty == 1
+    assert parse("check -f 2 -f 1").faults == 1
 
 
 @pytest.mark.parametrize(
-    "line", ["check -f 1 --faulty 01", "check --reading a=b --reading c=d", "check -v --verbose"]
+    "line", ["check -f 1 -f 01", "check --reading a=b --reading c=d", "check -v --verbose"]
 )
 def test_nothing_is_said_if_no_value_is_lost(line, capsys) -> None:
     parse(line)
@@ -83,7 +80,7 @@ def test_an_abbreviation_or_a_synonym_gets_a_hint(line, meant) -> None:
 def test_two_swapped_letters_lead_to_the_option() -> None:
     parser, random = Parser("poqi check", "", 80), Random(0)
     module_of("check").configure(parser)
-    options = {*parser._option_string_actions} - {*OLD_SPELLINGS}
+    options = {*parser._option_string_actions}
     for option in sorted(one for one in options if len(one) > 5):
         at = random.randrange(3, len(option) - 1)
         typed = option[:at] + option[at + 1] + option[at] + option[at + 2 :]

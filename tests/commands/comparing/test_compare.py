@@ -116,15 +116,15 @@ def test_a_core_with_a_new_message_beside_the_last_commit(tmp_path: Path) -> Non
 
 @pytest.mark.slow  # Starts other programs.
 @pytest.mark.parametrize("engine", ["--engine plain", "--engine=plain"])
-def test_a_commit_that_knows_only_the_former_names_of_engines(engine: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize("name", ["full", "plain"])
+def test_a_commit_gets_the_name_of_the_engine_that_it_knows(name, engine, tmp_path: Path) -> None:
     for package in ("poqi_core", "poqi"):
         without = shutil.ignore_patterns("__pycache__")
         shutil.copytree(CORE.parent / package, tmp_path / package, ignore=without)
     options = tmp_path / "poqi" / "options" / "search.py"
     today = options.read_text(encoding="utf-8")
-    former, count = re.subn(
-        r"type=name_engine,\s*choices=ENGINES", 'choices=("auto", "full", "composed")', today
-    )
+    only = f"type=lambda given: ['plain'][[{name!r}].index(given)]"
+    former, count = re.subn("choices=ENGINES", only, today)
     assert count == 1
     options.write_text(former, encoding="utf-8")
     author = ("-c", "user.name=a", "-c", "user.email=a@b", "-c", "commit.gpgsign=false")

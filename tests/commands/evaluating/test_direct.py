@@ -37,7 +37,7 @@ def votes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> pd.DataFrame:
 )
 def test_many_voters_get_the_labels_of_agree(votes, option, weights, capsys) -> None:
     command = ["evaluate", "--outputs", "votes.csv", "--save-labels", "agreed.csv"]
-    command += ["--assumed-faults", "9"]
+    command += ["-f", "9"]
     command += [] if option is None else ["--weights", option]
     assert main([*command, "--verbose"]) == 0
     assert "and 30 more" in capsys.readouterr().out
@@ -79,7 +79,7 @@ def test_scores_keep_the_protocol_of_the_paper_and_classes_have_names(capsys) ->
 def test_a_voter_of_a_crowd_is_measured_on_the_samples_that_it_answers(tmp_path, capsys) -> None:
     rows = "a,b,c,d,truth", "x,x,,,x", "y,,,,y", "y,,,,y", "x,,x,x,", "y,,,,y"
     (tmp_path / "votes.csv").write_text("\n".join(rows), encoding="utf-8")
-    schema = "--usecols", "a,b,c,d", "--label-col", "truth", "--assumed-faults", "0"
+    schema = "--usecols", "a,b,c,d", "--label-col", "truth", "-f", "0"
     assert main(["evaluate", "--outputs", str(tmp_path / "votes.csv"), *schema, "--json"]) == 0
     accuracy = json.loads(capsys.readouterr().out)["accuracy"]
     assert (accuracy["nodes"], accuracy["poqi"]) == ([1, 1, None, None], 1)
@@ -96,7 +96,7 @@ def test_the_report_says_whether_the_voters_are_a_crowd(tmp_path: Path, capsys) 
     rows = [f"t{vote // 3},w{vote % 10},{'cat' if vote % 2 else 'dog'}" for vote in range(61)]
     (tmp_path / "crowd.csv").write_text("\n".join(["task,worker,label", *rows]), encoding="utf-8")
     command = ["evaluate", "--outputs", str(tmp_path / "crowd.csv"), "--json"]
-    for options, wanted in ([], (True, 1)), (["--assumed-faults", "1"], (False, 0)):
+    for options, wanted in ([], (True, 1)), (["-f", "1"], (False, 0)):
         assert main([*command, *options]) == 0
         report = json.loads(capsys.readouterr().out)
         assert (report["is_crowd"], report["single_voter"]) == wanted

@@ -130,7 +130,7 @@ def test_counted_votes_are_reported_as_simulated_ones(report, nodes: int) -> Non
         ("--faulty-nodes 0,1,2,3,4,5,6", "all 7 nodes are faulty"),
         ("--amplitude nan", "amplitude"),
         ("--seed -1", "seed"),
-        ("--assumed-faults 7", "f must be from 0 to 6"),
+        ("-f 7", "f must be from 0 to 6"),
         ("--profile synchronous --network asynchronous", "use the network rounds"),
     ],
 )

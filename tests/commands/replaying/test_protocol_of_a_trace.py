@@ -97,6 +97,6 @@ def test_the_suggested_option_works_from_another_folder(trace, monkeypatch, caps
 
 def test_a_trace_of_a_membership_change_is_replayed(tmp_path: Path) -> None:
     file = str(tmp_path / "run.json")
-    change = "check --profile hardened -n 4 -f 1 --members 0,1,2,new --byzantine 0 --stolen 1"
+    change = "check --profile hardened -n 4 -f 1 --members 0,1,2,new --faulty-nodes 0 --stolen 1"
     assert main([*change.split(), "--trace", file]) == 1
     assert main(["trace", "replay", file]) == 0

@@ -404,6 +404,7 @@ def test_each_file_is_read_or_left_out_by_name(tmp_path: Path) -> None:
     (tmp_path / "README.md").write_text("These are mine.")
     report = report_on(tmp_path)
     assert models_in(report) == ["m0", "m1", "m2"]
-    assert {*report["left_out"]} == {"sample_submission.csv", "log.csv", "m4.pkl"}
-    assert report["other_files"] == ["README.md"]
+    assert {*report["input"]["files_not_used"]} == {
+        *("sample_submission.csv", "log.csv", "m4.pkl", "README.md")
+    }
     assert len(report["warnings"]) == 3, "each says why"

@@ -51,8 +51,8 @@ def test_the_key_box_says_that_the_answers_are_boxes(tmp_path: Path) -> None:
     ("options", "error"),
     [
         ("--weights 1,2", "--weights: there are 2 weights for 4 models"),
-        ("--assumed-faults -1", "-f -1: f must be from 0 to 3"),
-        ("--kind numbers --assumed-faults 2", "use -f 1"),
+        ("-f -1", "-f -1: f must be from 0 to 3"),
+        ("--kind numbers -f 2", "use -f 1"),
         ("--kind numbers --faulty-nodes 1 --attack random", "cannot be combined with --attack"),
     ],
 )

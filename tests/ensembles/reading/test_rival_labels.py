@@ -86,7 +86,7 @@ def test_a_right_guess_beside_other_splits_gets_no_warning():
     save("runs/train_labels", np.tile(OTHER, 5))
     report = report_on("runs")
     assert not report["warnings"]
-    assert report["left_out"] == ["val_labels.npy", "y_val.npy", "train_labels.npy"]
+    assert report["input"]["files_not_used"] == ["val_labels.npy", "y_val.npy", "train_labels.npy"]
     Path("runs/train_labels.npy").rename("runs/svm.npy")
     assert report_on("runs")["warnings"] == ["svm.npy is left out: it has only labels"]
     Path("runs/old_labels.npy").write_text("damaged")

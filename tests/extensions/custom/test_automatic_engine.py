@@ -95,13 +95,13 @@ def test_every_interleaving_is_explored_where_macro_steps_save_little() -> None:
     protocol = Protocol([Item] + [Client] * 4, never={"two have it": are_two})
     found = protocol.check()
     assert found.verdict.value == "holds"
-    assert found.states == protocol.check("full").states
+    assert found.states == protocol.check("plain").states
 
 
 @pytest.mark.usefixtures("numba")
 def test_a_budget_of_states_suffices_if_it_does_for_macro_steps() -> None:
     protocol = Protocol([Link] * 2 + [Clock], never={"late": lambda all: all[0].count > 999})
-    assert protocol.check("full", Budget(states=500)).exhausted.value == "states"
+    assert protocol.check("plain", Budget(states=500)).exhausted.value == "states"
     assert protocol.check("auto", Budget(states=500)).verdict.value == "holds"
 
 

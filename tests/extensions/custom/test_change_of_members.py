@@ -28,7 +28,7 @@ def broken(system, name):
 
 @pytest.mark.slow  # Runs a search.
 def test_a_replaced_liar_that_keeps_voting_breaks_nothing(capsys):
-    asked = "check --profile hardened -n 4 -f 1 --members 0,1,2,new --byzantine 3"
+    asked = "check --profile hardened -n 4 -f 1 --members 0,1,2,new --faulty-nodes 3"
     assert main(asked.split()) == 0
     told = capsys.readouterr().out
     assert "agreement           holds" in told

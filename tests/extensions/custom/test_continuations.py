@@ -35,7 +35,7 @@ def trace(tmp_path: Path) -> Path:
 
 
 def store(protocol: Protocol, trace: Path) -> None:
-    (result,) = protocol.check("full").results
+    (result,) = protocol.check("plain").results
     trace.write_text(write_own(OwnTrace(result.run, result.name, "", "")), encoding="utf-8")
 
 
@@ -135,7 +135,7 @@ def test_a_loss_that_has_happened_does_not_happen_again(trace: Path) -> None:
         return Protocol([Client, Server], in_the_end=DONE, loses=True)
 
     store(sending(1), trace)
-    assert sending(2).check("full").verdict.value == "violated"  # But that takes two losses.
+    assert sending(2).check("plain").verdict.value == "violated"  # But that takes two losses.
     with pytest.warns(UserWarning, match="another run violates 'done'"):
         sending(2).assert_fixed(trace)
 
@@ -372,15 +372,15 @@ def test_it_agrees_with_a_check_of_drawn_protocols_and_edits(seed: int, trace: P
     ][seed // 2 % 3]
     drawn.properties = other.properties = {kind: {"goal": wanted}}
     drawn.settings["synchronous"] = other.settings["synchronous"] = seed % 4 == 3
-    (result,) = drawn.protocol().check("full").results
+    (result,) = drawn.protocol().check("plain").results
     if result.run is None:
         return
     trace.write_text(write_own(OwnTrace(result.run, "goal", "", "")), encoding="utf-8")
     for edit in HARMLESS_EDITS:
         edited = drawn.protocol(edit=edit)
-        verdict = edited.check("full").verdict.value
+        verdict = edited.check("plain").verdict.value
         assert (outcome(edited, trace) == "holds") == (verdict == "holds"), edit
-    verdict, found = other.protocol().check("full").verdict.value, outcome(other.protocol(), trace)
+    verdict, found = other.protocol().check("plain").verdict.value, outcome(other.protocol(), trace)
     assert found != "violated" or verdict == "violated"
     # A run far from the stored one can leave the bounds, which only the whole check meets.
     assert verdict == "undetermined" or (found == "holds") == (verdict == "holds")

@@ -354,7 +354,7 @@ def test_no_run_gets_to_a_line_that_holds_calls_unreached(seed: int, tmp_path: P
     lines = drawn.path.read_text().split("\n")
     branches = {int(it) for at in named for it in re.findall(r"MARKS \* (\d+)", lines[at - 1])}
     never = {"taken": lambda all: any(one.branch in branches for one in all)}
-    assert drawn.protocol(marks=True, never=never).check("full").verdict.value == "holds"
+    assert drawn.protocol(marks=True, never=never).check("plain").verdict.value == "holds"
 
 
 @pytest.mark.slow  # Runs a search.
@@ -362,7 +362,7 @@ def test_no_run_gets_to_a_line_that_holds_calls_unreached(seed: int, tmp_path: P
 def test_no_counterexample_is_within_what_was_covered(seed: int, tmp_path: Path) -> None:
     drawn, searches = DrawnProtocol(seed, tmp_path), Shares(first_turn=2_000).only("searches")
     drawn.properties = {"never": drawn.properties["never"]}
-    (whole,) = drawn.protocol().check("full", Budget(shares=searches)).results
+    (whole,) = drawn.protocol().check("plain", Budget(shares=searches)).results
     for states in 3, 10, 30:
         found = drawn.protocol().check(budget=Budget(states=states, shares=searches))
         coverage = found.coverage

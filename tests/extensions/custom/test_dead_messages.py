@@ -65,7 +65,9 @@ def court(judge: type[Judge], network: str) -> Protocol:
 @pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("network", ["repeats", "once", "fifo"])
 def test_messages_without_a_future_are_dropped(network: str) -> None:
-    reduced, whole = (court(Judge, network).check(engine, at_once()) for engine in ("fast", "full"))
+    reduced, whole = (
+        court(Judge, network).check(engine, at_once()) for engine in ("fast", "plain")
+    )
     assert reduced.verdict.value == whole.verdict.value == "holds"
     # Before the verdict each witness is silent or has one of two words on the way; after it, all
     # that is left of a witness is whether it has spoken, which one has.
@@ -83,7 +85,7 @@ def test_a_message_that_is_ignored_only_for_now_stays(network: str) -> None:
 def test_nothing_is_dropped_if_the_future_is_not_known() -> None:
     protocol = court(Counting, "once")
     budget = Budget(shares=Shares(dropping_after=20, search_patience=10_000))
-    assert protocol.check("fast", budget).states == protocol.check("full").states
+    assert protocol.check("fast", budget).states == protocol.check("plain").states
 
 
 @pytest.mark.slow  # Runs a search.

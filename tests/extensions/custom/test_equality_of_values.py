@@ -113,7 +113,7 @@ def test_equal_values_that_differ_are_two_states(name: str, wrapping: str) -> No
     def differ(all):
         return len({tell(unwrap(it.accepted)) for it in all[1:] if it.accepted is not None}) > 1
 
-    found = Protocol([Leader, Follower, Follower], never={"two values": differ}).check("full")
+    found = Protocol([Leader, Follower, Follower], never={"two values": differ}).check("plain")
     assert [(result.name, result.length) for result in found.results] == [("two values", 3)]
 
 
@@ -135,7 +135,7 @@ def test_a_cached_property_is_no_part_of_a_state() -> None:
         def reads(self):
             assert self.block.digest == "#1"
 
-    assert Protocol([Reader], never={"it": lambda all: False}).check("full").states == 1
+    assert Protocol([Reader], never={"it": lambda all: False}).check("plain").states == 1
 
 
 class Voter(Process):
@@ -161,6 +161,6 @@ class Candidate(Voter):
 )
 def test_a_property_sees_the_true_class_of_a_process(is_candidate) -> None:
     never = {"two": lambda all: sum(is_candidate(one) and one.leads for one in all) > 1}
-    (result,) = Protocol([Voter, Candidate, Candidate], never=never).check("full").results
+    (result,) = Protocol([Voter, Candidate, Candidate], never=never).check("plain").results
     assert result.length == 2
     assert "__getattribute__" not in vars(Candidate)

@@ -25,7 +25,7 @@ NEGATIVE = {"negative": lambda all: all[0].count < 0}
 
 def searched(protocol: Protocol, **limits: int):
     shares = Shares(afterwards=1_000).only("searches")
-    return protocol.check("full", Budget(shares=shares, **limits))
+    return protocol.check("plain", Budget(shares=shares, **limits))
 
 
 @pytest.mark.slow

@@ -115,7 +115,7 @@ def drawn(seed: int) -> Protocol[Hoarder]:
 
 
 def explored(seed: int) -> tuple[int, int, int]:
-    found = drawn(seed).check("full", Budget(states=300))
+    found = drawn(seed).check("plain", Budget(states=300))
     return found.states, found.transitions, found.depth
 
 

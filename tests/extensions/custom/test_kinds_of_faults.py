@@ -60,7 +60,7 @@ def broadcast(kind: type[Process], *, uniform: bool = False, **options) -> Proto
 @pytest.mark.parametrize("kind", [BestEffort, FromStart])
 def test_best_effort_broadcast_loses_agreement(kind: type[Process], network: str) -> None:
     protocol = broadcast(kind, network=network, mid_step_crashes=True)
-    (result,) = protocol.check("full").results
+    (result,) = protocol.check("plain").results
     assert result.run.steps[0].event.endswith("but crashes while sending")
     assert result.run.steps[0].faulty
     protocol.replay(result.run, "agreement")
@@ -72,14 +72,14 @@ def test_best_effort_broadcast_loses_agreement(kind: type[Process], network: str
     [(Eager, False, "holds"), (Eager, True, "violated"), (RelaysFirst, True, "holds")],
 )
 def test_relaying_keeps_agreement(kind: type[Process], uniform: bool, verdict: str) -> None:
-    found = broadcast(kind, uniform=uniform, mid_step_crashes=True).check("full")
+    found = broadcast(kind, uniform=uniform, mid_step_crashes=True).check("plain")
     assert found.verdict.value == verdict
     assert "also while sending" in found.scope
 
 
 @pytest.mark.slow  # Runs a search.
 def test_without_the_option_the_scope_names_it() -> None:
-    found = broadcast(BestEffort).check("full")
+    found = broadcast(BestEffort).check("plain")
     assert found.verdict.value == "holds"
     assert "never cuts a step short (see mid_step_crashes=True)" in found.scope
     assert not [note for note in found.notes if "always" in note]
@@ -110,7 +110,7 @@ def test_a_vote_must_be_on_disk_before_it_is_sent(stores_first: bool, verdict: s
 
     never = {"two votes": lambda all: len(all[1].votes) > 1}
     protocol = Protocol([Voter, Teller], never=never, crashes=1, mid_step_crashes=True)
-    assert protocol.check("full").verdict.value == verdict
+    assert protocol.check("plain").verdict.value == verdict
 
 
 class Clock(Process):
@@ -172,12 +172,12 @@ def test_options_without_a_meaning_are_refused(options: dict, words: str) -> Non
 @pytest.mark.slow
 def test_a_broadcast_with_too_many_parts_is_refused() -> None:
     with pytest.raises(ModelError, match="sends 11 messages at once"):
-        Protocol([BestEffort] * 12, crashes=1, mid_step_crashes=True).check("full")
+        Protocol([BestEffort] * 12, crashes=1, mid_step_crashes=True).check("plain")
 
 
 @pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("option", [{"mid_step_crashes": True}, {"may_lie": Watcher}])
 def test_a_saved_search_belongs_to_its_options(option: dict, tmp_path) -> None:
-    Protocol([Clock, Watcher], crashes=1, liars=1).check("full", save=tmp_path)
+    Protocol([Clock, Watcher], crashes=1, liars=1).check("plain", save=tmp_path)
     with pytest.raises(ModelError, match="another"):
-        Protocol([Clock, Watcher], crashes=1, liars=1, **option).check("full", save=tmp_path)
+        Protocol([Clock, Watcher], crashes=1, liars=1, **option).check("plain", save=tmp_path)

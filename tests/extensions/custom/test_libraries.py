@@ -462,7 +462,7 @@ def test_a_coroutine_can_be_rebuilt_and_can_be_called_from_its_callback() -> Non
     found = Protocol(
         [Node], never={"off": lambda all: all[0].adder.total != 2 * all[0].adder.reports}
     )
-    assert (verdicts(found.check("full")), found.check("full").states) == (["holds"], 4)
+    assert (verdicts(found.check("plain")), found.check("plain").states) == (["holds"], 4)
 
 
 @pytest.mark.slow  # Runs a search.
@@ -485,7 +485,7 @@ def test_a_generator_that_a_method_returns_works_on_the_rebuilt_object() -> None
                 self.taken.append(next(self.queue.events()))
 
     never = {"lost": lambda all: all[0].taken + all[0].queue.left[::-1] != [1, 2, 3]}
-    found = Protocol([Node], never=never).check("full")
+    found = Protocol([Node], never=never).check("plain")
     assert (verdicts(found), found.states) == (["holds"], 4)
 
 
@@ -584,7 +584,7 @@ def test_a_text_is_not_used_if_a_copy_has_its_digits_in_another_order() -> None:
 
 @pytest.mark.slow  # Runs a search.
 def test_addresses_stay_out_of_a_trace_and_arrays_are_state(module) -> None:
-    runs = [module(ODD).protocol.check("full").results[0].run for _ in range(2)]
+    runs = [module(ODD).protocol.check("plain").results[0].run for _ in range(2)]
     assert runs[0] == runs[1]
     assert "AssertionError: Tagged# " in runs[0].steps[-1].changes[0]
     assert runs[0].steps[0].changes[0] == "short[0].count = 3"

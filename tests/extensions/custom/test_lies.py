@@ -201,7 +201,7 @@ def lies_alone(relays) -> bool:
 
 
 @pytest.mark.slow  # Runs a search.
-@pytest.mark.parametrize("engine", ["full", *in_soak("auto")])
+@pytest.mark.parametrize("engine", ["plain", *in_soak("auto")])
 def test_a_liar_whose_lies_grow_does_not_keep_the_last_from_its_turn(engine: str) -> None:
     (result,) = (
         Protocol([Relay] * 3, liars=1, never={"it": lies_alone})
@@ -219,13 +219,13 @@ def test_a_search_without_end_does_not_keep_the_last_liar_from_its_turn() -> Non
         never={"it": lambda all: len(all) == 1 and all[0].me == 0 and all[0].has_spoken},
     )
     shares = Shares(first_turn=20_000).only("searches")
-    assert protocol.check("full", Budget(first=True, shares=shares)).verdict.value == "violated"
+    assert protocol.check("plain", Budget(first=True, shares=shares)).verdict.value == "violated"
 
 
 @pytest.mark.slow  # Runs a search.
 def test_the_answer_says_that_lies_grow() -> None:
     protocol = Protocol([Relay] * 2, liars=1, never={"it": lambda all: False}, lies="whole")
-    found = protocol.check("full", Budget(states=60))
+    found = protocol.check("plain", Budget(states=60))
     assert (found.verdict.value, found.exhausted.value) == ("undetermined", "states")
     assert any("messages of liars seem to grow" in it and "signer=" in it for it in found.notes)
 
@@ -289,7 +289,7 @@ class Adder(Process):
 def test_lies_without_end_leave_the_verdict_for_whole_messages(lies, work, monkeypatch) -> None:
     monkeypatch.setattr(byzantine, "_MOST_LIES", lies)
     budget = Budget(shares=Shares(whole_after=work, whole_patience=1))
-    found = Protocol([Adder] * 2, liars=1, never={"it": lambda all: False}).check("full", budget)
+    found = Protocol([Adder] * 2, liars=1, never={"it": lambda all: False}).check("plain", budget)
     assert found.verdict.value == "holds"
     assert "only whole messages" in found.scope
     assert "did not end" in found.notes[0]
@@ -299,5 +299,5 @@ def test_lies_without_end_leave_the_verdict_for_whole_messages(lies, work, monke
 def test_assembled_lies_without_end_leave_no_verdict_if_they_were_asked_for(monkeypatch) -> None:
     monkeypatch.setattr(byzantine, "_MOST_LIES", 20)
     protocol = Protocol([Adder] * 2, liars=1, never={"it": lambda all: False}, lies="assembled")
-    (result,) = protocol.check("full").results
+    (result,) = protocol.check("plain").results
     assert (result.verdict.value, result.reason) == ("undetermined", TOO_MANY_LIES)

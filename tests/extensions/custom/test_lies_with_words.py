@@ -62,17 +62,17 @@ CASES = [
 @pytest.mark.parametrize(("message", "is_bad"), CASES)
 def test_a_liar_says_something_else(message: object, is_bad) -> None:
     search_alone = Budget(shares=Shares().only("searches"))
-    (result,) = believing(message, is_bad).check("full", search_alone).results
+    (result,) = believing(message, is_bad).check("plain", search_alone).results
     assert result.verdict.value == "violated"
     believing(message, is_bad).replay(result.run, "fooled")
-    assert believing(message, is_bad, quorum=2).check("full").verdict.value == "holds"
+    assert believing(message, is_bad, quorum=2).check("plain").verdict.value == "holds"
 
 
 @pytest.mark.slow  # Runs a search.
 def test_it_signs_that_only_with_its_own_name() -> None:
     message, is_bad = CASES[0]
-    assert believing(message, is_bad, signs=True).check("full").verdict.value == "violated"
-    found = believing(message, is_bad, quorum=2, signs=True).check("full")
+    assert believing(message, is_bad, signs=True).check("plain").verdict.value == "violated"
+    found = believing(message, is_bad, quorum=2, signs=True).check("plain")
     assert found.verdict.value == "holds"
     assert "any other member of an enum" in found.scope.partition("only random runs")[0]
 
@@ -91,4 +91,4 @@ def test_random_runs_try_the_members_too() -> None:
     ],
 )
 def test_the_scope_names_a_field_without_a_second_value(message: object, words: str) -> None:
-    assert words in believing(message, lambda it: False).check("full").scope
+    assert words in believing(message, lambda it: False).check("plain").scope

@@ -146,7 +146,7 @@ def with_the_lies_of_a_proof(protocol: Protocol) -> Findings:
     """Return the verdicts of the plain search, without the values that liars invent at its end."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr("poqi_custom.protocol.with_invented_numbers", lambda it, *_: (it, False))
-        return protocol.check("full", Budget(states=20_000, shares=Shares().only("searches")))
+        return protocol.check("plain", Budget(states=20_000, shares=Shares().only("searches")))
 
 
 def compared(protocol: Protocol) -> Iterator[str]:
@@ -326,7 +326,7 @@ def test_no_unusual_use_of_a_log_hides_a_violation(use: str, tmp_path: Path) -> 
     source = UNUSUAL.format(initial=initial, body=indent(body, " " * 8), hit=hit)
     protocol = loaded(source, tmp_path / "unusual.py")
     searches = Budget(shares=Shares().only("searches"))
-    assert protocol.check("full", searches).verdict.value == "violated"
+    assert protocol.check("plain", searches).verdict.value == "violated"
     assert protocol.check(budget=proof_alone()).verdict.value != "holds"
 
 
@@ -343,7 +343,7 @@ class Blinker(Process):
 def test_a_run_that_goes_round_forever_is_not_proved_to_settle() -> None:
     protocol = Protocol([Blinker] * 2, settles={"dark": lambda all: not all[0].phase})
     searches = Budget(shares=Shares().only("searches"))
-    assert protocol.check("full", searches).verdict.value == "violated"
+    assert protocol.check("plain", searches).verdict.value == "violated"
     assert protocol.check(budget=proof_alone()).verdict.value != "holds"
 
 
@@ -351,6 +351,6 @@ def test_a_run_that_goes_round_forever_is_not_proved_to_settle() -> None:
 def test_a_property_that_raises_in_a_reachable_state_is_not_proved() -> None:
     protocol = Protocol([Blinker] * 2, never={"large": lambda all: 1 / (1 - all[0].phase) > 1})
     with pytest.raises(ModelError, match="ZeroDivisionError"):
-        protocol.check("full", Budget(shares=Shares().only("searches")))
+        protocol.check("plain", Budget(shares=Shares().only("searches")))
     with suppress(ModelError):
         assert protocol.check(budget=proof_alone()).verdict.value != "holds"

@@ -208,7 +208,7 @@ def test_what_is_changed_in_place_belongs_to_one_run() -> None:
 @pytest.mark.slow  # Runs a search.
 def test_a_budget_of_memory_alone_ends_a_search() -> None:
     found = Protocol([Counter] * 6, in_the_end={"never": lambda all: False}).check(
-        "full", Budget(kibibytes=1)
+        "plain", Budget(kibibytes=1)
     )
     assert found.exhausted.value == "memory"
     assert found.results[0].verdict.value == "undetermined"
@@ -706,7 +706,7 @@ def test_messages_that_double_do_not_hold_up_the_answer() -> None:
         def receive(self, sender, message):
             self.send(sender, (message, message))
 
-    found = Protocol([Echo] * 2).check("full", Budget(states=20))
+    found = Protocol([Echo] * 2).check("plain", Budget(states=20))
     assert any("messages seem to grow forever" in note for note in found.notes)
 
 

@@ -143,7 +143,7 @@ def test_a_process_may_repeat_itself_over_a_lossy_network(network: str, verdict:
         capacity=3,
         settles={"all in order": lambda all: all[1].values == [0, 1, 2]},
     )
-    assert protocol.check("full").verdict.value == verdict
+    assert protocol.check("plain").verdict.value == verdict
 
 
 @pytest.mark.slow

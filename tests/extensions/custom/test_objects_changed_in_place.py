@@ -161,7 +161,7 @@ def test_every_state_is_that_of_a_plain_program() -> None:
             return content(all[0].held()) != expected[all[0].steps]
 
         ends = {"ends": lambda all: all[0].steps == STEPS}
-        found = Protocol([Program], never={"differs": differs}, in_the_end=ends).check("full")
+        found = Protocol([Program], never={"differs": differs}, in_the_end=ends).check("plain")
         assert [one.verdict.value for one in found.results] == ["holds", "holds"], (
             seed,
             found.notes,

@@ -50,7 +50,7 @@ def party(look, container=dict, guests=3, **promises) -> Protocol:
 )
 def test_a_handler_sees_every_order_of_arrival(look, container) -> None:
     protocol = party(look, container, never={"2, 3, 1": lambda all: all[0].seen == [2, 3, 1]})
-    (result,) = protocol.check("full").results
+    (result,) = protocol.check("plain").results
     assert result.length == 7
 
 
@@ -76,7 +76,7 @@ def test_a_property_and_a_bound_see_the_order() -> None:
 @pytest.mark.parametrize("look", [len, sorted, lambda guests: sum(guests.values())])
 def test_an_order_that_nothing_can_see_adds_no_states(look) -> None:
     never = {"too many": lambda all: max(all[0].guests, default=0) > 4}
-    assert party(look, guests=4, never=never).check("full").states == 3**4 + 1
+    assert party(look, guests=4, never=never).check("plain").states == 3**4 + 1
 
 
 def test_a_large_dictionary_that_always_has_the_same_order_is_cheap() -> None:
@@ -91,7 +91,7 @@ def test_a_large_dictionary_that_always_has_the_same_order_is_cheap() -> None:
             next(calls)
             self.matched["a"] = min(sum(self.matched.values()) + 1, 5)
 
-    assert Protocol([Leader], never={"nothing": lambda all: False}).check("full").states == 6
+    assert Protocol([Leader], never={"nothing": lambda all: False}).check("plain").states == 6
     assert next(calls) < 200
 
 
@@ -174,7 +174,7 @@ def test_a_step_that_is_not_deterministic_is_found_however_late(pick) -> None:
                 self.picked = pick(self.names)
 
     with pytest.raises(ModelError, match="this step is not deterministic"):
-        Protocol([Late], never={"nothing": lambda all: False}).check("full")
+        Protocol([Late], never={"nothing": lambda all: False}).check("plain")
 
 
 def test_a_property_must_not_depend_on_the_order_of_a_set() -> None:
@@ -220,7 +220,7 @@ def test_no_kind_of_set_has_an_order(message, first, acts_on) -> None:
                 self.acted = True
 
     with pytest.raises(ModelError, match="the order of a set"):
-        Protocol([Reader], never={"acted": lambda all: all[0].acted and False}).check("full")
+        Protocol([Reader], never={"acted": lambda all: all[0].acted and False}).check("plain")
 
 
 def test_a_frozenset_whose_order_nothing_uses_stays_what_it_is() -> None:
@@ -235,7 +235,7 @@ def test_a_frozenset_whose_order_nothing_uses_stays_what_it_is() -> None:
     never = {
         "changed": lambda all: all[0].kept not in (None, (Certificate(NAMES), "a", {NAMES: 1}))
     }
-    found = Protocol([Keeper], never=never).check("full")
+    found = Protocol([Keeper], never=never).check("plain")
     assert (found.verdict.value, found.states) == ("holds", 3)
 
 

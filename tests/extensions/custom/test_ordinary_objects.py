@@ -172,7 +172,7 @@ def protocol_with(start, step, is_bad, **members) -> Protocol:
 
 def counterexample(protocol: Protocol):
     """Return the run that the search finds, after random runs and a replay have agreed."""
-    (result,) = protocol.check("full").results
+    (result,) = protocol.check("plain").results
     assert (result.name, result.verdict.value) == ("bad", "violated")
     assert protocol.simulate(200)[0].length == result.length
     text = write_own(OwnTrace(result.run, "bad", "a.py", ""))
@@ -274,7 +274,7 @@ def test_a_liar_changes_a_field_of_a_cycle_and_its_run_replays() -> None:
         never = {"bad": lambda all: all[-1].heard == (1, 3, True)}
         return Protocol([Speaker, Listener], liars=1, may_lie=Speaker, never=never)
 
-    for found in protocol().check("full").results[0], protocol().simulate(2_000)[0]:
+    for found in protocol().check("plain").results[0], protocol().simulate(2_000)[0]:
         protocol().replay(found.run, "bad")
 
 
@@ -381,8 +381,8 @@ def test_what_cannot_be_copied_is_named_and_can_be_left_out() -> None:
         protocol().check()
     assert "raft.transport.peers[0].open (of the class generator)" in str(refusal.value)
     assert f"add {paths!r} to leaves_out" in str(refusal.value)
-    assert protocol(*paths).check("full").states == 1 + 2 + 3
-    found = protocol(*paths, "raft.transport.calls").check("full")
+    assert protocol(*paths).check("plain").states == 1 + 2 + 3
+    found = protocol(*paths, "raft.transport.calls").check("plain")
     assert (found.verdict.value, found.states) == ("holds", 3)
     assert "Node.raft.transport.calls" in found.scope
 
@@ -431,7 +431,7 @@ def test_a_step_shows_only_what_has_changed(step, changes) -> None:
         self.core = Core()
 
     protocol = protocol_with(start, lambda self: step(self.core), lambda one: one.steps)
-    assert list(protocol.check("full").results[0].run.steps[0].changes) == ["steps = 1", *changes]
+    assert list(protocol.check("plain").results[0].run.steps[0].changes) == ["steps = 1", *changes]
 
 
 def test_a_trace_that_shows_a_changed_object_whole_still_replays() -> None:
@@ -441,7 +441,7 @@ def test_a_trace_that_shows_a_changed_object_whole_still_replays() -> None:
     protocol = protocol_with(
         start, lambda self: setattr(self.entry, "term", 2), lambda one: one.steps
     )
-    run = protocol.check("full").results[0].run
+    run = protocol.check("plain").results[0].run
     older = run.steps[0]._replace(changes=("steps = 1", "entry = Entry(term=2, text='unchanged')"))
     protocol.replay(run._replace(steps=(older,)), "bad")
 

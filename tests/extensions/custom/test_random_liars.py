@@ -347,7 +347,7 @@ def test_an_undetermined_answer_counts_the_runs_and_names_what_has_the_most_valu
     (note,) = [
         it
         for it in protocol.check(
-            "full", Budget(states=50, shares=Shares(first_turn=100, short_search=0))
+            "plain", Budget(states=50, shares=Shares(first_turn=100, short_search=0))
         ).notes
         if "random" in it
     ]

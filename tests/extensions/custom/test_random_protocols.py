@@ -56,7 +56,7 @@ from tests.extensions.custom.helpers.random_protocols import (
 )
 from tests.soaking import seed_range
 
-WAYS = ("auto", "full", "fast", "dropping", "in parts", "by splitting")
+WAYS = ("auto", "plain", "fast", "dropping", "in parts", "by splitting")
 """Three engines, ``fast`` with dead messages dropped, a saved search, and a proof by splitting."""
 SEEDS = seed_range(ci=90, soak=450)
 

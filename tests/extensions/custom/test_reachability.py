@@ -31,7 +31,7 @@ def verdicts(found) -> dict[str, str]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("engine", ["auto", "full", "reduced"])
+@pytest.mark.parametrize("engine", ["auto", "plain", "reduced"])
 def test_a_state_is_reached_or_not(engine: str) -> None:
     protocol = Protocol([Counter], sometimes={"three": at(3), "six": at(6), "zero": at(0)})
     found = protocol.check(engine)
@@ -47,7 +47,7 @@ def test_a_search_that_has_not_seen_every_run_does_not_say_no() -> None:
     sometimes = {"one": at(1), "five": at(5)}
     bounded = Protocol([Counter], sometimes=sometimes, within=lambda one: one.count < 3)
     assert verdicts(bounded.check()) == {"one": "holds", "five": "undetermined"}
-    stopped = Protocol([Counter] * 4, sometimes={"six": at(6)}).check("full", Budget(states=10))
+    stopped = Protocol([Counter] * 4, sometimes={"six": at(6)}).check("plain", Budget(states=10))
     assert verdicts(stopped) == {"six": "undetermined"}
     roomy = Protocol([Counter], sometimes={"six": at(6)}, within=lambda one: one.count < 9)
     assert verdicts(roomy.check()) == {"six": "violated"}

@@ -132,7 +132,7 @@ def checked(bag: str, make: str, **parts: str) -> dict[str, str]:
     names = {"__name__": "adapter"}
     library = LIBRARY.format(**dict(zip(("make", "add", "count"), BAGS[bag], strict=True)))
     exec(library + ADAPTER.format(make=make, **parts), names)
-    return verdicts(names["protocol"].check("full"))
+    return verdicts(names["protocol"].check("plain"))
 
 
 @pytest.mark.slow  # Runs a search.
@@ -265,8 +265,8 @@ def test_equal_arguments_stay_equal_and_a_shared_object_is_refused(first, later)
     for _ in range(3):
         node.goes_on()
     expected = {str(it): "violated" if it == names["total"](node) else "holds" for it in range(4)}
-    assert verdicts(names["protocol"].check("full")) == expected
-    found = defined("Rebuilt(Box)")["protocol"].check("full")
+    assert verdicts(names["protocol"].check("plain")) == expected
+    found = defined("Rebuilt(Box)")["protocol"].check("plain")
     if (first, later) in EQUAL_ARGUMENTS:
         assert verdicts(found) == expected
     else:
@@ -555,6 +555,6 @@ def test_a_refusal_that_the_library_catches_still_lets_nothing_hold() -> None:
             self.digits = self.digits + 1 if self.choose(*range(9)) == self.digits < 7 else 0
             self.is_known = self.digits == 7 and self.library.owner_is_known()
 
-    found = Protocol([Node], never={"known": lambda all: all[0].is_known}).check("full")
+    found = Protocol([Node], never={"known": lambda all: all[0].is_known}).check("plain")
     assert verdicts(found) == {"known": "undetermined"}
     assert any("something reads __self__ of it" in note for note in found.notes)

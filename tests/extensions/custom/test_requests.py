@@ -131,7 +131,7 @@ def test_an_optional_request_is_one_that_may_choose_to_do_nothing(
         "in_the_end": {"moves": lambda all: any(node.branch in (3, 4) for node in all)},
         "settles": drawn.properties["settles"],
     }
-    expected = verdicts(drawn.protocol(marks=True, edit=as_choice).check("full"))
+    expected = verdicts(drawn.protocol(marks=True, edit=as_choice).check("plain"))
     assert verdicts(drawn.protocol(marks=True, edit=as_optional).check()) == expected
     found = drawn.protocol(marks=True).check()
     for name, verdict in verdicts(found).items():

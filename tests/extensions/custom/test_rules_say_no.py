@@ -120,7 +120,7 @@ class Counter(Process):
 @pytest.mark.slow
 def test_a_property_with_nothing_to_break_says_so() -> None:
     never = {"count": lambda all: all[0].count > 2, "limit": lambda all: all[0].limit > 2}
-    for engine in ("auto", "full", "reduced"):
+    for engine in ("auto", "plain", "reduced"):
         results = Protocol([Counter], never=never).check(engine).results
         assert [one.reason for one in results] == [None, "what it reads never changes"]
     for attribute, reason in ("count", None), ("limit", "what it reads never changes"):

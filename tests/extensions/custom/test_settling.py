@@ -36,7 +36,7 @@ def is_on(lights: list[Light]) -> bool:
 
 
 @pytest.mark.slow  # Runs a search.
-@pytest.mark.parametrize("engine", ["full", "fast"])
+@pytest.mark.parametrize("engine", ["plain", "fast"])
 def test_a_condition_settles_if_it_is_true_for_ever_from_some_time_on(engine: str) -> None:
     assert Protocol([Light], settles={"it stays on": is_on}).check(engine).verdict.value == "holds"
 

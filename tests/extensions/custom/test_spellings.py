@@ -155,9 +155,9 @@ def test_a_computed_hash_is_computed_again(kind: type) -> None:
     blocks = [kind(0, "a"), kind(1, "b")]
     assert blocks[0].digest != blocks[1].digest
     forged = heard(blocks, lambda it: it.digest != digest_of((it.height, it.payload)))
-    assert forged.check("full", searches()).verdict.value == "holds"
+    assert forged.check("plain", searches()).verdict.value == "holds"
     mixed = heard(blocks, lambda it: it.digest == digest_of((1, "a")))
-    assert mixed.check("full", searches()).verdict.value == "violated"
+    assert mixed.check("plain", searches()).verdict.value == "violated"
 
 
 @pytest.mark.slow
@@ -172,8 +172,8 @@ def test_a_computed_hash_is_computed_again(kind: type) -> None:
 )
 def test_the_search_tries_numbers_above_and_below(message: object, number) -> None:
     for is_bad in (lambda it: number(it) > 5), (lambda it: number(it) < 5):
-        assert heard([message], is_bad).check("full", searches()).verdict.value == "violated"
-    found = heard([message], lambda it: {5: False}[number(it)]).check("full", searches())
+        assert heard([message], is_bad).check("plain", searches()).verdict.value == "violated"
+    found = heard([message], lambda it: {5: False}[number(it)]).check("plain", searches())
     assert found.verdict.value == "holds"
     assert "or with a number above or below" in found.scope
 
@@ -183,7 +183,7 @@ def test_the_search_tries_numbers_above_and_below(message: object, number) -> No
 def test_a_text_that_messages_carry_around_is_no_kind(pair) -> None:
     old, new = pair(("old", "monday")), pair(("new", "tuesday"))
     protocol = heard([old, new, ("write", new)], lambda it: it == pair(("old", "tuesday")))
-    assert protocol.check("full", searches()).verdict.value == "violated"
+    assert protocol.check("plain", searches()).verdict.value == "violated"
 
 
 @pytest.mark.slow  # Runs a search.
@@ -202,7 +202,7 @@ def test_a_kind_in_a_header_or_as_a_number_causes_no_error(write, read) -> None:
         return value.upper() == "B" if kind == "x" else value + 1 == 0.5
 
     messages = [write("x", "a", None), write("xx", 0, None), write("xxx", 0, 0), write("xxx", 5, 5)]
-    found = heard(messages, is_bad).check("full", searches())
+    found = heard(messages, is_bad).check("plain", searches())
     assert [(result.name, result.verdict.value) for result in found.results] == [
         ("fooled", "holds")
     ]
@@ -218,7 +218,7 @@ class Bundler(Process):
 
 @pytest.mark.slow  # Runs a search.
 def test_an_error_on_an_empty_certificate_is_a_note() -> None:
-    found = Protocol([Bundler] * 2, liars=1, never={"it": lambda all: False}).check("full")
+    found = Protocol([Bundler] * 2, liars=1, never={"it": lambda all: False}).check("plain")
     assert found.verdict.value == "holds"
     assert any("Bundler.receive can raise IndexError" in note for note in found.notes)
     assert "empty or built from single signatures, but forging" in found.scope
@@ -227,11 +227,11 @@ def test_an_error_on_an_empty_certificate_is_a_note() -> None:
 @pytest.mark.slow  # Runs a search.
 def test_the_scope_names_the_lies_that_were_left_to_random_runs(monkeypatch) -> None:
     monkeypatch.setattr(byzantine, "_MOST_BUILT", 0)
-    scope = heard([("bid", 5)], lambda it: False).check("full").scope
+    scope = heard([("bid", 5)], lambda it: False).check("plain").scope
     assert "number" not in scope.partition("only random runs")[0]
     assert scope.endswith("or with a number above or below all honest ones")
 
-    scope = Protocol([Bundler] * 2, liars=1, never={"it": lambda all: False}).check("full").scope
+    scope = Protocol([Bundler] * 2, liars=1, never={"it": lambda all: False}).check("plain").scope
     assert "empty" not in scope.partition("only random runs")[0]
     assert scope.endswith("or with a certificate that is empty or built from single signatures")
 
@@ -254,5 +254,5 @@ def test_encoded_messages_get_the_verdict_for_whole_messages(encode) -> None:
 
 @pytest.mark.slow
 def test_a_number_inside_a_text_gets_a_note() -> None:
-    notes = heard(["vote 1"], lambda it: False).check("full").notes
+    notes = heard(["vote 1"], lambda it: False).check("plain").notes
     assert any("'vote 1' only as a whole" in note for note in notes)

@@ -101,7 +101,7 @@ def test_the_answer_is_that_of_a_search_without_symmetry(
     never = {"a winner": has_won, "four votes": too_many}
     protocol = Protocol([*[voter] * 3, Candidate], never=never, **more)
     without_dropping = Budget(shares=Shares(dropping_after=10**9))
-    found, expected = protocol.check("fast", without_dropping), protocol.check("full")
+    found, expected = protocol.check("fast", without_dropping), protocol.check("plain")
     assert [one.verdict.value for one in found.results[:2]] == ["violated", "holds"]
     assert [one.length for one in found.results] == [one.length for one in expected.results]
     assert (found.states, found.transitions) == (expected.states, expected.transitions)

@@ -351,7 +351,7 @@ def test_synchrony_costs_a_proof_of_safety_at_most_twice_its_work() -> None:
 def test_the_work_of_a_search_includes_that_of_the_network() -> None:
     budget = alone("searches", states=300)
     found = Protocol([Sleeper, *[Beater] * 3], never=GIVES_UP, synchronous=True).check(
-        "full", budget
+        "plain", budget
     )
     # With less, the search would be counted like a compiled one, which is far faster.
     assert budget.work.done > 200 * found.states
@@ -415,7 +415,7 @@ def test_a_saved_search_goes_on_and_belongs_to_the_option(bully, tmp_path: Path)
 @pytest.mark.slow  # Runs a search.
 def test_compiled_code_and_symmetry_keep_the_states(bully, monkeypatch) -> None:
     callers = Protocol([Asker, Peer, Sleeper, Sleeper, Sleeper], never=GIVES_UP, synchronous=True)
-    plain = [one.check("full").states for one in (callers, bully["protocol"])]
+    plain = [one.check("plain").states for one in (callers, bully["protocol"])]
     monkeypatch.setattr(search, "STATES_BEFORE_SYMMETRY", 10)
     monkeypatch.setattr(level_work, "_FEWEST_STATES", 3)
     monkeypatch.setattr(level_work, "_CALLS_A_STATE", 10**9)

@@ -20,7 +20,7 @@ IMPATIENT = replace(PATIENT, search_patience=0)
     [
         (PATIENT, "auto", False),
         (IMPATIENT, "auto", True),
-        (IMPATIENT, "full", False),
+        (IMPATIENT, "plain", False),
         (PATIENT.only("proof"), "auto", True),
     ],
     ids=["a short search", "a search that has stalled", "a chosen engine", "no search"],

@@ -12,7 +12,7 @@ from tests.extensions.custom.helpers.timed_machines import machine
 def searched(table: str):
     shares = Shares(afterwards=1_000).only("searches")
     budget = Budget(seconds=30, shares=shares)  # The limit is against hangs.
-    (result,) = machine(table).check("full", budget).results
+    (result,) = machine(table).check("plain", budget).results
     return result
 
 

@@ -69,7 +69,7 @@ def test_literally_a_rejected_primary_never_hears_of_it_and_is_brought_back(
     Their votes do not reach node 0, which waits until the simulation moves it to the next sample.
     """
     labels = [[1, 2]] + [[0, 2]] * 6
-    options = "--profile", "literal", "--assumed-faults", 1, "--network", network
+    options = "--profile", "literal", "-f", 1, "--network", network
     report = evaluate(tmp_path, labels, [0, 2], *options, "--save-labels", tmp_path / "agreed.npy")
     assert report["interventions"] == 1
     assert np.load(tmp_path / "agreed.npy").tolist() == [-1, 2]

@@ -12,7 +12,7 @@ from tests.runner.helpers.made_up_outputs import evaluate, simulate
 def test_without_faults_everybody_passes_everything_on_once(nodes: int, tmp_path: Path) -> None:
     """A node sends its prediction to N-1 others, and each of them relays it to N-2 nodes."""
     faults = (nodes - 1) // 2
-    options = "--profile", "synchronous", "--assumed-faults", faults
+    options = "--profile", "synchronous", "-f", faults
     report = evaluate(tmp_path, [[1, 2]] * nodes, [1, 2], *options)
     assert [node["poqi"] for node in report["accuracy"]["by_node"]] == [1] * nodes
     assert report["interventions"] == 0

@@ -47,7 +47,7 @@ def draw_counterexample(seed: int, profile: str, network: str, fault: str, metho
         ]
         readings = draw_readings(random, profile) | ({"support": "1"} if is_repair else {})
         rules = with_changes(PROFILES[profile], readings)
-        if method == "composed" and obstacle_in_readings(
+        if method == "views" and obstacle_in_readings(
             Question(nodes, 1, rules, network="asynchronous", samples=1)
         ):
             continue

@@ -15,6 +15,7 @@ from typing import NamedTuple
 from poqi_common.file_kinds import MARK
 from poqi_common.words import counted, joined
 from poqi_core.version import __version__, too_new_error
+from poqi_traces.commands import with_todays_options
 from poqi_traces.custom.fields import fields_of, is_array, without_addresses
 from poqi_traces.custom.signatures import with_short_signatures
 from poqi_traces.display import DisplayedTrace
@@ -327,8 +328,8 @@ def own_from_text(text: str) -> OwnTrace | None:
     return OwnTrace(
         run,
         header.violated,
-        header.protocol,
-        header.command,
+        with_todays_options(header.protocol),
+        with_todays_options(header.command),
         header.version,
         header.scope,
         header.reached,

@@ -30,4 +30,4 @@ class Freedom(NamedTuple):
         if options & {"--adversary-labels", "--adversary-evidence"}:
             return cls()
         is_open = "--predictions" not in options
-        return cls(is_open, is_open and not options & {"--faulty-nodes", "--byzantine"}, lies=True)
+        return cls(is_open, is_open and "--faulty-nodes" not in options, lies=True)

@@ -91,11 +91,11 @@ def test_every_engine_finds_that_it_holds(model: Callable[[], Checkable]) -> Non
     found = {engine: model().check(engine) for engine in ENGINES}
     assert {one.verdict.value for one in found.values()} == {"holds"}
     assert (found["fast"].states, found["fast"].transitions, found["fast"].depth) == (
-        found["full"].states,
-        found["full"].transitions,
-        found["full"].depth,
+        found["plain"].states,
+        found["plain"].transitions,
+        found["plain"].depth,
     )
-    assert found["reduced"].states <= found["full"].states
+    assert found["reduced"].states <= found["plain"].states
 
 
 def assert_a_plain_search_agrees(
@@ -106,7 +106,7 @@ def assert_a_plain_search_agrees(
         found = model.explore(engine, Budget())
         shortest = {name: len(run.deliveries) for name, run in found.counterexamples.items()}
         assert shortest == plain.shortest()
-    counted = model.explore("full", Budget())
+    counted = model.explore("plain", Budget())
     if not plain.shortest():
         assert (counted.states, counted.transitions) == (len(plain.depths), plain.transitions)
 
@@ -130,7 +130,7 @@ def test_a_plain_search_without_tables_agrees_about_paxos_and_pbft() -> None:
 @pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("name", MISTAKES)
 def test_the_shortest_run_to_a_mistake_is_told_as_written(name: str) -> None:
-    found = MISTAKES[name]().check("full")
+    found = MISTAKES[name]().check("plain")
     assert found.verdict.value == "violated"
     text = f"{found}\n"
     assert all(len(line) <= 110 for line in text.splitlines())
@@ -183,9 +183,9 @@ def test_the_levels_and_transitions_are_those_that_tlc_reports() -> None:
     - 6^n after an abort: each resource manager is in one of the states (1) to (4), or has obeyed
       the abort in state (2) or (3).
     """
-    assert paxos.model().check("full").depth + 1 == 17
+    assert paxos.model().check("plain").depth + 1 == 17
     for managers, generated in ((3, 1_146), (6, 402_306)):
-        found = two_phase_commit.model(managers).check("full")
+        found = two_phase_commit.model(managers).check("plain")
         assert found.states == 2**managers + 4**managers + 6**managers
         assert (1 + found.transitions, found.depth + 1) == (generated, 3 * managers + 2)
 
@@ -193,11 +193,11 @@ def test_the_levels_and_transitions_are_those_that_tlc_reports() -> None:
 @pytest.mark.parametrize("faulty", [0, 1])
 def test_fewer_than_3f_plus_1_replicas_are_not_enough_where_one_lies(faulty: int) -> None:
     expected = "violated" if faulty else "holds"
-    assert pbft.model(3, 1, faulty, views=1).check("full").verdict.value == expected
+    assert pbft.model(3, 1, faulty, views=1).check("plain").verdict.value == expected
 
 
 def test_more_faulty_processes_than_are_tolerated_break_what_is_promised() -> None:
-    found = reliable_broadcast.model(4, 1, 2, "nobody").check("full")
+    found = reliable_broadcast.model(4, 1, 2, "nobody").check("plain")
     assert found.verdict.value == "violated"
 
 
