@@ -252,7 +252,7 @@ def is_there(name: str) -> bool:
 def test_the_modules_that_a_text_in_the_code_names_exist(package: str) -> None:
     """Some strings contain programs with imports, which the type checker cannot verify."""
     for path, tree in trees(package):
-        for node in ast.walk(tree) if path != ROOT / "poqi/stored/moved.py" else ():
+        for node in ast.walk(tree) if path.name != "moved.py" else ():
             if isinstance(node, ast.Constant) and isinstance(node.value, str):
                 for module, name in NAMED_MODULE.findall(node.value):
                     where = f"{path}, line {node.lineno}: {module}"

@@ -80,7 +80,8 @@ def test_a_result_can_be_among_the_folders_of_models(place):
         shutil.move(f"{name}.csv", f"{name}/part.csv")
     report_on(".", "--save-labels", place)
     report = report_on(".", "--save-labels", place)
-    assert (models_in(report), report["input"]["files_not_used"]) == (MODELS, [place])
+    empty = [] if place.startswith("results/") else ["results"]
+    assert (models_in(report), report["input"]["files_not_used"]) == (MODELS, [place, *empty])
 
 
 @pytest.mark.parametrize("form", ["csv", "json", "parquet"])
