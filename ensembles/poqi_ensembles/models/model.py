@@ -16,9 +16,6 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_ensembles.kinds.texts.options import match_option
-from poqi_ensembles.models.tabular.rows import (
-    TableRow as TableRow,  # Stored results look for it here.
-)
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError
 from poqi_runner.provenance import Note

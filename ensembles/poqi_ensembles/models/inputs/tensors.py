@@ -10,8 +10,9 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_common.words import without_passwords
-from poqi_ensembles.models.model import Features, InputBatch, Inputs, TableRow
+from poqi_ensembles.models.model import Features, InputBatch, Inputs
 from poqi_ensembles.models.names import ModelAddress
+from poqi_ensembles.models.tabular.rows import TableRow
 
 _TEXTS = "BYTES"
 

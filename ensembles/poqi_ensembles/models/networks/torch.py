@@ -24,7 +24,6 @@ from poqi_ensembles.models.model import (
     ModelLoadError,
     NetworkCall,
     RunOptions,
-    TableRow,
     distinct_classes,
     is_out_of_memory,
 )
@@ -33,6 +32,7 @@ from poqi_ensembles.models.networks.checkpoints import Weights, without_wrappers
 from poqi_ensembles.models.networks.forward import ForwardSignature
 from poqi_ensembles.models.networks.prefixes import TrainedNetwork, load_checkpoint
 from poqi_ensembles.models.options import check_taken
+from poqi_ensembles.models.tabular.rows import TableRow
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
 
