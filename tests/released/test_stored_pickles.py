@@ -137,6 +137,14 @@ def test_a_pickled_question_keeps_a_reworded_property_as_one_of_poqi() -> None:
     assert load(pickle.dumps(stored)).properties == (agreement, mine)
 
 
+def test_unreached_lines_of_the_last_release_claim_no_search() -> None:
+    """Their third field has the size of a search that was not the one behind the verdict."""
+    package = b"cpoqi_checker.poqi_protocol.results."
+    size = package + b"cross_checks\nSearchedCases\n(I1\nI2\nI3\nt\x81"
+    stored = load(package + b"unreached_lines\nUnreachedLines\n((tI5\n" + size + b"Nt\x81.")
+    assert (stored.random_runs, stored.is_searched, stored.stopped_by) == (5, False, None)
+
+
 def test_plain_pickle_takes_the_last_release_s_words_for_a_method() -> None:
     words = "the steps are proved, and the edited outcome ran on all evidence within the bounds"
     assert CheckMethod(words) is CheckMethod.OUTCOMES
