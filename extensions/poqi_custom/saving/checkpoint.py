@@ -138,8 +138,6 @@ class SearchFolder:
             _OutdatedError: an upgrade has changed one, or has made them incomparable.
         """
         protocol = self.protocol
-        if about.protocol != protocol.source:
-            raise self.refusal(_ANOTHER)
         self._require_files(about.read)
         if (about.definition, about.reached) == (protocol.definition, protocol.reached):
             self._read |= about.read
@@ -273,6 +271,9 @@ class Checkpoint:
 
     def _checked(self, found: dict[str, Json]) -> _About:
         """Return the content of ``search.json``; see :meth:`SearchFolder.require_inputs`."""
+        source = self.folder.protocol.source
+        if found.get("protocol", source) != source:  # Another protocol's search must stay in place.
+            raise self.folder.refusal(_ANOTHER)
         if found.get("format") != FORMAT or not found.keys() >= {*_About._fields}:
             raise _OutdatedError("has an earlier format")
         about = _About._make(found[name] for name in _About._fields)
