@@ -62,9 +62,9 @@ def draw_arguments(random: Random, groups) -> dict:
 
 
 def spell(arguments: dict) -> str:
-    flags = {"properties": "property", "readings": "reading", "faults": "faulty"}
+    flags = {"properties": "--property", "readings": "--reading", "faults": "-f"}
     words = (
-        f"--{flags.get(name, name).replace('_', '-')}={one}" for name, one in arguments.items()
+        f"{flags.get(name, '--' + name.replace('_', '-'))}={one}" for name, one in arguments.items()
     )
     return shlex.join(["check", *words, "--first"])
 
