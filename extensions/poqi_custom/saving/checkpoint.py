@@ -131,14 +131,13 @@ class SearchFolder:
         self.is_resumed = any(path.glob(f"part-*/{_ABOUT}"))
 
     def require_inputs(self, about: _About) -> None:
-        """Check that the code, the values and the files that a saved search used are unchanged.
+        """Check that the code and the values that a saved search used are unchanged.
 
         Raises:
             ModelError: the user has changed one.
             _OutdatedError: an upgrade has changed one, or has made them incomparable.
         """
         protocol = self.protocol
-        self._require_files(about.read)
         if (about.definition, about.reached) == (protocol.definition, protocol.reached):
             self._read |= about.read
         elif about.python != _PYTHON:
@@ -148,7 +147,10 @@ class SearchFolder:
         else:
             raise self.refusal("with other values or code that the protocol uses")
 
-    def _require_files(self, read: Mapping[str, str]) -> None:
+    def require_files(self, source: object, read: Mapping[str, str]) -> None:
+        """Do what :meth:`require_inputs` does for the protocol's source and the files it read."""
+        if source != self.protocol.source:
+            raise self.refusal(_ANOTHER)
         known = {_PACKAGES.sub("", stored): digest for stored, digest in self.files_read().items()}
         upgraded = []
         for stored, digest in read.items():
@@ -271,9 +273,9 @@ class Checkpoint:
 
     def _checked(self, found: dict[str, Json]) -> _About:
         """Return the content of ``search.json``; see :meth:`SearchFolder.require_inputs`."""
-        source = self.folder.protocol.source
-        if found.get("protocol", source) != source:  # Another protocol's search must stay in place.
-            raise self.folder.refusal(_ANOTHER)
+        # Whatever its format, the search of another protocol must stay in place.
+        source = found.get("protocol", self.folder.protocol.source)
+        self.folder.require_files(source, cast("Mapping[str, str]", found.get("read", {})))
         if found.get("format") != FORMAT or not found.keys() >= {*_About._fields}:
             raise _OutdatedError("has an earlier format")
         about = _About._make(found[name] for name in _About._fields)
