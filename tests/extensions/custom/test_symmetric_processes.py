@@ -57,7 +57,7 @@ def held(monkeypatch: pytest.MonkeyPatch) -> list[int]:
 
     def counted(self: SymmetricStore, *arguments: Any) -> Any:
         found = expand(self, *arguments)
-        held.extend(self.each(lambda visited: visited.count))
+        held.append(self.visited.count)
         return found
 
     monkeypatch.setattr(SymmetricStore, "expand", counted)
