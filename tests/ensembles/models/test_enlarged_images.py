@@ -45,9 +45,11 @@ def test_the_refusal_names_the_steps_that_keep_the_images(mode: str) -> None:
     np.testing.assert_allclose(confirmed, network.eval()(batch).detach(), atol=1e-5)
 
 
-def test_a_few_small_images_stop_nothing() -> None:
-    images = [draw((32, 32))[0], *draw((100, 100))]
+def test_small_images_stop_the_run_only_if_they_are_most() -> None:
+    images = [*draw((32, 32)), *draw((100, 100))]
     assert poqi.ask({"m": build("center")}, images).unanswered == {"m": 0}
+    with pytest.raises(ValueError, match="enlarge"):
+        poqi.ask({"m": build("center")}, images[:3])
 
 
 @pytest.mark.parametrize(

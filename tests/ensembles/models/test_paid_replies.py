@@ -12,6 +12,7 @@ import pytest
 
 import poqi
 from poqi.main import main
+from poqi_ensembles.models.cache.outputs import REQUESTS
 from tests.ensembles.helpers.chat_servers import Asked, chat_server, reply
 
 pytestmark = pytest.mark.usefixtures("own_folder")
@@ -188,3 +189,18 @@ def test_an_old_file_still_opens_after_a_run_with_another_prompt() -> None:
     assert copies.keys() == {*stored}
     assert poqi.agree([copies[stored[0]]]).answers.tolist() == ["paid a", "paid c"]
     assert poqi.agree("poqi-outputs").answers.tolist() == ["m got b!", "m got a!"]
+
+
+@pytest.mark.slow
+def test_a_file_of_0_7_gives_its_replies_without_a_log() -> None:
+    with chat_server(echo) as (api, requests):
+        paid = answers(f"chat:m@{api}", ["a", "b"])
+        arrays = dict(np.load("poqi-outputs/m.npz"))
+        note = json.loads(str(arrays["note"]))
+        note["about"][REQUESTS] = arrays.pop("keys").tobytes().hex()
+        np.savez("poqi-outputs/m.npz", **arrays | {"note": json.dumps(note)})
+        for log in Path("poqi-outputs").glob(".replies-*"):
+            log.unlink()
+        answers(f"chat:m@{api}", ["c"], "Try {input}")
+        assert answers(f"chat:m@{api}", ["a", "b"]) == paid
+    assert len(requests) == 3

@@ -376,6 +376,9 @@ def test_a_one_hot_array_beside_an_unnamed_label_stops_the_run(place, arrival, l
     assert "true label" not in ask(library.plain, inputs, label_col=place).said
     result = ask(library.plain, inputs, label_col=3 - place)
     assert (result.truth, "is taken" in result.said) == (None, False)
+    columns[3 - place] = columns[3 - place] / 2 + 0.5  # Its maximum is 1, as after a scaling.
+    scaled = arrive(library, make_tuples(library, *columns), arrival)
+    assert ask(library.plain, scaled).truth == GROUP.tolist()
 
 
 @ANY_ARRIVAL

@@ -1,5 +1,6 @@
 """The bytes of a message follow from its fields, also from those that an edit adds."""
 
+import weakref
 from dataclasses import dataclass, make_dataclass
 from enum import Enum
 from fractions import Fraction
@@ -24,6 +25,7 @@ from poqi_core.messages.prediction import Label, Prediction, Softmax
 from poqi_core.messages.quoted_signatures import quoted
 from poqi_runner.errors import DataError
 from poqi_runner.simulation import message_size
+from poqi_runner.simulation.costs import CostMeter
 from poqi_runner.simulation.message_size import NUMBER, SCORE, SIGNATURE, MessageSizes
 
 CLASSES = 10
@@ -104,6 +106,18 @@ def test_an_added_field_counts_by_its_type(hint, value, size: int) -> None:
     added = make_dataclass("Added", [("node", int), ("extra", hint)], frozen=True)
     assert size_of(added(0, value)) == NUMBER + size
     assert size_of(added(0, value), HARDENED) == NUMBER + size + SIGNATURE
+
+
+def test_a_meter_keeps_no_message_of_an_earlier_sample() -> None:
+    meter = CostMeter(Config(4, 1, PAPER), CLASSES)
+    added = make_dataclass("Added", [("node", int), ("lock", Lock)])(0, Lock(0, 1))
+    meter.begin_sample(4)
+    meter.note_sent(added, 3)
+    lock = weakref.ref(added.lock)
+    del added
+    meter.begin_sample(4)
+    assert lock() is None
+    assert meter.costs.bytes == [(0, 1), (3 * (3 * NUMBER + SIGNATURE), 1)]
 
 
 def test_a_field_of_unknown_size_is_refused() -> None:

@@ -103,6 +103,10 @@ def test_a_cluster_is_upgraded_node_by_node_while_clients_ask(released, tmp_path
     assert (trace.breach, trace.byzantine) == (None, ())
 
 
+def test_the_greetings_of_this_release_and_the_last_are_accepted():
+    assert Greeting.ours(0).refusal() == Greeting(1, 5, "0.22.0").refusal() == ""
+
+
 @pytest.mark.parametrize(
     ("other", "reasons"),
     [
