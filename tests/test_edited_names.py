@@ -50,7 +50,7 @@ TEXTS = [
     (f"{EVALUATE} --per-sample out.csv", "out.csv", [",rules,", ",edited,"]),
     (f"certify {ANSWERS} -f 1 --profile paper --workers 1", "-", [f"PoQI, {PAPER}"]),
     (f"certify {ANSWERS} -f 1 --profile paper --witness 1", "-", [f"{PAPER}: "]),
-    (EXPERIMENT, "-", [f"\n  {METHOD}", f"against {METHOD}", f"\n{METHOD}: adaptive"]),
+    (EXPERIMENT, "-", [f"\n  {METHOD}", f"minus that of {METHOD}", f"\n{METHOD}: adaptive"]),
     (f"{EXPERIMENT} --save out.md", "out.md", [f"| {METHOD} "]),
     (f"{EXPERIMENT} --save out.tex", "out.tex", [f"{{{METHOD}}}"]),
     (f"{EXPERIMENT} --save out.svg", "out.svg", [f">{METHOD}<"]),

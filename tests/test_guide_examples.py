@@ -188,7 +188,7 @@ def test_changing_a_rule(clone) -> None:
 
 @pytest.mark.slow
 def test_weighting_the_votes(clone) -> None:
-    assert follow(REWARDS) == [0, 0, 0, 1, 0, 0]
+    assert follow(REWARDS) == [0, 0, 0, 1, 0]
     assert "67,378" in Path("table.tex").read_text(encoding="utf-8")
 
 

@@ -40,8 +40,8 @@ def test_tlc_confirms_each_counterexample_of_the_readme(number: int) -> None:
 
 KINDS = [
     "paper rounds byzantine simulate",
-    "paper asynchronous byzantine composed",
-    "paper lossy none full",
+    "paper asynchronous byzantine views",
+    "paper lossy none plain",
     "literal asynchronous byzantine simulate",
     "literal rounds none auto",
     "experiments rounds silence simulate",
@@ -50,7 +50,7 @@ KINDS = [
     "hardened asynchronous byzantine simulate",
     "hardened rounds byzantine simulate",
     "synchronous lossy byzantine simulate",
-    "synchronous lossy none full",
+    "synchronous lossy none plain",
     "paper rounds crash auto",
     "experiments rounds crash simulate",
 ]
