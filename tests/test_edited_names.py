@@ -54,7 +54,7 @@ TEXTS = [
     (f"{EXPERIMENT} --save out.md", "out.md", [f"| {METHOD} "]),
     (f"{EXPERIMENT} --save out.tex", "out.tex", [f"{{{METHOD}}}"]),
     (f"{EXPERIMENT} --save out.svg", "out.svg", [f">{METHOD}<"]),
-    (f"{EXPERIMENT} --save out.csv", "out.csv", [",edited\n"]),
+    (f"{EXPERIMENT} --save out.csv", "out.csv", [",edited,"]),
 ]
 """A command, the file that it writes or ``-``, and what that has if ``paper`` is edited."""
 
