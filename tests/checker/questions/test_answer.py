@@ -206,6 +206,7 @@ ENDLESS = {
 @pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("question", ENDLESS.values(), ids=ENDLESS)
 def test_a_budget_of_time_ends_every_search(question: Question) -> None:
+    answer(question, Limits(seconds=0))  # The first check of a process would use up the time.
     found = answer(question, Limits(seconds=0.5))
     assert found.exhausted.value == "time"
     assert found.finished == 0

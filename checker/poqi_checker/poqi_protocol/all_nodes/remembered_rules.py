@@ -10,7 +10,7 @@ from functools import cache
 from itertools import groupby
 from typing import NamedTuple, cast
 
-from poqi_checker.budget import count_work
+from poqi_checker.budget import check_clock, count_work
 from poqi_checker.poqi_protocol.adversary.player import tell_step
 from poqi_checker.poqi_protocol.all_nodes.shared_rules import SharedRules, TriedLies
 from poqi_checker.poqi_protocol.stand_ins.state import apply_writes, flatten
@@ -28,6 +28,8 @@ from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import Output, Send
 from poqi_core.runs.lock_step_rounds import Effect, NodeInRound, waits
 from poqi_core.runs.run import Run
+
+_LIES_BETWEEN_CHECKS = 256
 
 _OF_STAGE = mask_of(STAGE)
 
@@ -71,10 +73,17 @@ class _ToldSteps(StepMemory):
 
 
 class RememberedRules(SharedRules):
-    """The rules of a round, whose nodes take these ``steps``."""
+    """The rules of a round, whose nodes take these ``steps``.
 
-    def __init__(self, run: Run, steps: StepMemory | None = None) -> None:
+    With ``may_stop``, the budget can also end the trial of a state's lies, which takes many seconds
+    with dozens of nodes.  That is not for a search that goes on later from half-filled tables.
+    """
+
+    def __init__(
+        self, run: Run, steps: StepMemory | None = None, *, may_stop: bool = False
+    ) -> None:
         super().__init__(run)
+        self._may_stop = may_stop
         self.steps = steps or _ToldSteps(run)
         self._due: set[Transition] = set()
         self._codes: dict[int, Code] = {}
@@ -224,12 +233,18 @@ class RememberedRules(SharedRules):
         def name_type(lie: int) -> str:
             return type(cast("Received", self.events.values[lie]).message).__name__
 
-        left = [lie for lie in lies if self.may_count(state, lie)]
+        left = [lie for lie in self._while_in_time(lies) if self.may_count(state, lie)]
         return [_LieGroup(some) for _, some in groupby(sorted(left, key=name_type), name_type)]
+
+    def _while_in_time(self, lies: Iterable[int]) -> Iterator[int]:
+        for number, lie in enumerate(lies, 1):
+            if self._may_stop and number % _LIES_BETWEEN_CHECKS == 0:
+                check_clock()
+            yield lie
 
     def _try_group(self, state: int, group: _LieGroup) -> _Counting:
         counting, read = _Counting([], []), set[int]()
-        for lie in group.lies:
+        for lie in self._while_in_time(group.lies):
             transition = self._find_transition(state, lie)
             read |= transition.read
             branch, *others = transition.branches

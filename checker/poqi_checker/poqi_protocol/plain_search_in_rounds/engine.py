@@ -73,6 +73,10 @@ def judge_unviolated(
     return findings
 
 
+def _build_rules(run: Run) -> RememberedRules:
+    return RememberedRules(run, may_stop=True)
+
+
 class PlainSearchEngine:
     """The searches of consecutive cases, which share the rounds of single nodes.
 
@@ -85,7 +89,7 @@ class PlainSearchEngine:
 
     def __init__(
         self,
-        build_rules: Callable[[Run], SharedRules] = RememberedRules,
+        build_rules: Callable[[Run], SharedRules] = _build_rules,
         *,
         repeats_alone: bool = False,
     ) -> None:
