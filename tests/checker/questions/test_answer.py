@@ -189,6 +189,7 @@ ENDLESS = {
         4, 1, network="lossy", losses=1, engine="plain", predictions=parse_patterns("?AAB"), views=2
     ),
     "sets of states": replace(LARGE, network="rounds", engine="plain"),
+    "abstracted fields": replace(LARGE, network="rounds", abstract=("rewards",)),
     "views": LARGE,
     "views of several samples": replace(
         LARGE, samples=2, predictions=(LARGE.predictions or ()) * 2

@@ -47,10 +47,11 @@ def build_rules(case: Instance, fields: Collection[str]) -> AbstractRules:
     """Return the rules of a round for ``case``, with empty pools."""
     run = case.run("rounds", ())
     if "sample" in fields:  # A quoted reward is opaque in every event.
-        return AbstractRules(run, AnySampleSteps(case.config, fields))
+        return AbstractRules(run, AnySampleSteps(case.config, fields), may_stop=True)
     is_read = any(name.endswith(".reward") for name in case.read_fields)
     drops_quotes = "rewards" in fields and not is_read
-    return AbstractRules(run, AbstractSteps(case.config, fields, drops_quotes=drops_quotes))
+    steps = AbstractSteps(case.config, fields, drops_quotes=drops_quotes)
+    return AbstractRules(run, steps, may_stop=True)
 
 
 def list_attempts(
