@@ -44,8 +44,13 @@ SPLIT = "-n 4 -f 1 --network asynchronous --predictions AAB? --views 1"
 HONEST = "-n 4 -f 1 --predictions AAAA --network rounds"
 REJECTED = "-n 4 -f 1 --predictions ABBB --network rounds"
 HARDENED = "--profile hardened -n 4 -f 1 --predictions ?AAB --property evidence-agreement"
-HARDENED_HONEST = "--profile hardened -n 2 -f 0 --predictions AB --ballots 1 --network rounds"
-BROADCAST = "--profile synchronous -n 3 -f 1 --predictions ?AB --network rounds"
+HARDENED_HONEST = (
+    "--profile hardened -n 2 -f 0 --predictions AB --ballots 1 --network rounds "
+    "--property termination"
+)
+BROADCAST = (
+    "--profile synchronous -n 3 -f 1 --predictions ?AB --network rounds --property agreement"
+)
 NUMBERS = "--profile hardened --reading outcome=median --property range-validity --ballots 1"
 
 MUTANTS = (
@@ -71,7 +76,7 @@ MUTANTS = (
         "def propose_if_primary",
         " or not node.is_primary",
         "",
-        HONEST,
+        f"{HONEST} --property termination",
     ),
     Mutant(
         "the primary waits for one prediction more than it should",
@@ -79,7 +84,7 @@ MUTANTS = (
         "def _prepare_if_collected",
         ">= wanted",
         "> wanted",
-        f"{HONEST} --reading collect=4",
+        f"{HONEST} --reading collect=4 --property termination",
     ),
     Mutant(
         "a validator does not look at the primary's final decision",
@@ -120,7 +125,7 @@ MUTANTS = (
         "has_quorum and label not in node.log.decided",
         "has_quorum",
         "-n 4 -f 1 --network asynchronous --faulty-nodes none --predictions AAAA --views 1 "
-        "--reading stop_after_decision=no",
+        "--reading stop_after_decision=no --property integrity",
     ),
     Mutant(
         "a node forgets its own label of a conflict sample",
@@ -136,7 +141,7 @@ MUTANTS = (
         "def on_preprepare",
         "if node.log.heard:",
         "if False:",
-        PUBLISHED,
+        f"{PUBLISHED} --property view-consistency",
     ),
     Mutant(
         "the primary's vote against itself counts",
@@ -144,7 +149,7 @@ MUTANTS = (
         "def on_view_change",
         "if message.node == node.primary:",
         "if False:",
-        PUBLISHED,
+        f"{PUBLISHED} --property view-consistency",
     ),
     Mutant(
         "a node that rejects a primary halves its own reward",
@@ -152,7 +157,7 @@ MUTANTS = (
         "def _reject_if_outvoted",
         "node.record_reward(node.primary, penalised(node.state.rewards[node.primary]))",
         "node.record_reward(node.id, penalised(node.state.rewards[node.id]))",
-        REJECTED,
+        f"{REJECTED} --property reward-consistency",
     ),
     Mutant(
         "votes against a primary count against the next one as well",
@@ -160,7 +165,7 @@ MUTANTS = (
         "def _reject_if_outvoted",
         "log=EMPTY_LOG",
         "log=EMPTY_LOG._replace(objectors=node.log.objectors)",
-        REJECTED,
+        f"{REJECTED} --property view-consistency",
     ),
     Mutant(
         "a node obeys the primary's word where a quorum of commits should decide",
@@ -168,7 +173,7 @@ MUTANTS = (
         "def _reason_to_ignore",
         "Decision() if not obeys",
         "Decision() if False",
-        PUBLISHED,
+        f"{PUBLISHED} --property agreement",
     ),
     Mutant(
         "another view's proposal causes a vote only if it has the node's own label",
@@ -177,7 +182,7 @@ MUTANTS = (
         "node.label not in (None, message.label)",
         "node.label == message.label",
         "-n 2 -f 0 --network asynchronous --predictions AA,AA,AA --reading quorum=majority "
-        "--reading other_view=vote",
+        "--reading other_view=vote --property view-consistency",
     ),
     Mutant(
         "a node's own commit never returns to it",
@@ -185,7 +190,8 @@ MUTANTS = (
         "def returns_to_sender",
         "Commit | ViewChange",
         "ViewChange",
-        "-n 3 -f 1 --predictions AAA --network rounds --reading own_vote=returned",
+        "-n 3 -f 1 --predictions AAA --network rounds --reading own_vote=returned "
+        "--property termination",
     ),
     Mutant(
         "2f identical messages are a quorum",
@@ -193,7 +199,7 @@ MUTANTS = (
         "def quorum",
         "2 * self.faults + 1",
         "2 * self.faults",
-        PUBLISHED,
+        f"{PUBLISHED} --property agreement",
     ),
     Mutant(
         "half of N+f is a quorum, so that two of them need not share an honest node",
