@@ -37,6 +37,7 @@ from poqi_core.protocols import hardened, outcome_from_evidence
 from poqi_core.readings import HARDENED
 from tests.changed_cores import run_with
 from tests.checker.helpers.edited_functions import edit
+from tests.soaking import in_soak
 from tests.test_edited_rules import answered, copy_with, edit_file
 
 FOUR, WORK = Config(4, 1, HARDENED), 10**9
@@ -154,7 +155,7 @@ def test_a_node_may_count_only_a_commit_that_it_may_sign(monkeypatch):
 @pytest.mark.slow  # Runs a proof.
 def test_the_richest_node_may_lead_but_gets_no_certificate(monkeypatch):
     lead(monkeypatch, BY_RANK)
-    found = poqi.check(4, 1, ["agreement", "termination"], profile="hardened", workers=1)
+    found = poqi.check(4, 1, ["agreement", *in_soak("termination")], profile="hardened", workers=1)
     assert found.holds
     assert "proof (z3)" in str(found)
     with pytest.raises(ValueError, match="reads the rewards outside of compute_outcome"):

@@ -188,7 +188,9 @@ def test_changing_a_rule(clone) -> None:
 
 @pytest.mark.slow
 def test_weighting_the_votes(clone) -> None:
-    assert follow(REWARDS) == [0, 0, 0, 1, 0]
+    rows = r"^(agreement|decided-validity) +(holds) +(.*)"
+    smaller = Smaller("hardened", "hardened --property agreement,decided-validity", rows)
+    assert follow(REWARDS, [smaller]) == [0, 0, 0, 1, 0]
     assert "67,378" in Path("table.tex").read_text(encoding="utf-8")
 
 

@@ -255,7 +255,7 @@ FAR_FROM_PLAIN_RUNS = {
 
 
 @pytest.mark.slow  # Checks an edited copy of the core.
-@pytest.mark.parametrize("name", scaled(ci=[*FAR_FROM_PLAIN_RUNS][:2], soak=FAR_FROM_PLAIN_RUNS))
+@pytest.mark.parametrize("name", scaled(ci=[*FAR_FROM_PLAIN_RUNS][:1], soak=FAR_FROM_PLAIN_RUNS))
 def test_the_refuted_step_leads_to_a_counterexample(name: str, tmp_path: Path) -> None:
     copy_with(tmp_path, HARDENED, FAR_FROM_PLAIN_RUNS[name])
     assert answered(tmp_path, f"{BALLOTS} agreement")["verdict"] == "violated"

@@ -10,7 +10,7 @@ import pytest
 
 import poqi
 from poqi_runner.simulation.attacks import ATTACKS
-from tests.soaking import scaled, seed_range
+from tests.soaking import in_soak, scaled, seed_range
 
 pytestmark = pytest.mark.slow
 
@@ -35,7 +35,7 @@ def evaluate(samples: list[str], **arguments) -> poqi.Evaluation:
     return poqi.evaluate(votes, faulty_nodes=liars, classes=[*"ABC"], **arguments)
 
 
-@pytest.mark.parametrize("nodes", [4, 5])
+@pytest.mark.parametrize("nodes", [4, *in_soak(5)])
 def test_the_checker_confirms_each_kind_of_violation(nodes: int) -> None:
     confirmed = Counter()
     for seed in seed_range(ci=100, soak=2_000):

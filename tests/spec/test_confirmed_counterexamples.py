@@ -8,7 +8,7 @@ import poqi
 import poqi_traces
 from poqi_core.readings import PROFILES
 from poqi_traces.tla.validation import Validation, Verdict, validate
-from tests.soaking import scaled, seed_range
+from tests.soaking import in_soak, scaled, seed_range
 from tests.spec.helpers import tlc
 from tests.spec.helpers.drawn_counterexamples import draw_counterexample
 
@@ -31,7 +31,7 @@ def counterexamples_of_the_readme() -> list[poqi_traces.Trace]:
     return [one.trace for one in result.counterexamples.values()]
 
 
-@pytest.mark.parametrize("number", range(8))
+@pytest.mark.parametrize("number", range(0, 8, scaled(ci=3, soak=1)))
 def test_tlc_confirms_each_counterexample_of_the_readme(number: int) -> None:
     traces = counterexamples_of_the_readme()
     assert len(traces) == 8
@@ -41,18 +41,20 @@ def test_tlc_confirms_each_counterexample_of_the_readme(number: int) -> None:
 KINDS = [
     "paper rounds byzantine simulate",
     "paper asynchronous byzantine views",
-    "paper lossy none plain",
     "literal asynchronous byzantine simulate",
-    "literal rounds none auto",
     "experiments rounds silence simulate",
-    "experiments lossy byzantine simulate",
-    "experiments asynchronous none reduced",
-    "hardened asynchronous byzantine simulate",
     "hardened rounds byzantine simulate",
-    "synchronous lossy byzantine simulate",
     "synchronous lossy none plain",
-    "paper rounds crash auto",
     "experiments rounds crash simulate",
+    *in_soak(
+        "paper lossy none plain",
+        "literal rounds none auto",
+        "experiments lossy byzantine simulate",
+        "experiments asynchronous none reduced",
+        "hardened asynchronous byzantine simulate",
+        "synchronous lossy byzantine simulate",
+        "paper rounds crash auto",
+    ),
 ]
 """The profile, network, fault and method of each drawn counterexample."""
 

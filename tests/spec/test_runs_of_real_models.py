@@ -25,10 +25,10 @@ def validated(command: str, file: Path, capsys) -> dict:
     [
         ("--explain 37", "termination"),
         ("--explain 224 --faulty-nodes 6 --profile experiments", "agreement"),
-        ("--explain 320 --faulty-nodes 6 --profile experiments", "termination"),
-        ("--explain 1280 --faulty-nodes 6 --profile experiments", "agreement"),
-        ("--explain 470 --faulty-nodes 6 --profile paper", "agreement"),
         *in_soak(
+            ("--explain 320 --faulty-nodes 6 --profile experiments", "termination"),
+            ("--explain 1280 --faulty-nodes 6 --profile experiments", "agreement"),
+            ("--explain 470 --faulty-nodes 6 --profile paper", "agreement"),
             ("--explain 900 --faulty-nodes 6 --profile hardened", None),
             ("--explain 900 --faulty-nodes 6 --profile synchronous", None),
         ),

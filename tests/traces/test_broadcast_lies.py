@@ -121,7 +121,7 @@ def test_a_proposal_that_a_node_has_ignored_is_not_one_to_the_others_only() -> N
 def test_no_ordered_counterexample_has_a_lie_to_some_nodes() -> None:
     texts = []
     for profile, nodes in ("literal", 4), ("experiments", 3), ("experiments", 4), ("paper", 3):
-        for seed in seed_range(ci=2, soak=30):
+        for seed in seed_range(ci=1, soak=30):
             names = "agreement", "termination"
             options = {"profile": profile, "network": "ordered", "samples": 2}
             found = poqi.simulate(

@@ -28,6 +28,7 @@ from poqi_core.protocols import outcome_from_evidence
 from poqi_core.readings import HARDENED, SYNCHRONOUS
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.edited_outcomes import at_the_end, before_the_vote, take_steps_as_proved
+from tests.soaking import in_soak
 
 CHECK = "check -n 4 -f 1 --profile hardened --workers 1"
 
@@ -170,7 +171,7 @@ class TestWithProvedSteps:
         many = results_of(capsys, f"{asked} 5")[0]
         assert {one["verdict"] for one in many.values()} == {"undetermined"}
 
-    @pytest.mark.parametrize("liar", [0, 2])
+    @pytest.mark.parametrize("liar", [2, *in_soak(0)])
     def test_no_node_and_no_label_stands_for_another(self, liar, monkeypatch):
         """One node decides alone, if it says A while all others say B."""
         alone = f"dict(zip(nodes, labels)).get({liar}) == 0 and labels.count(1) == 3"
@@ -220,7 +221,7 @@ class TestWithProvedSteps:
 
 
 @pytest.mark.slow  # Runs a proof.
-@pytest.mark.parametrize("profile", ["hardened", "synchronous"])
+@pytest.mark.parametrize("profile", ["synchronous", *in_soak("hardened")])
 def test_the_shipped_outcome_of_views_is_searched_and_says_so(profile, capsys):
     names = "agreement,decided-validity,evidence-agreement"
     options = f"--profile {profile} --reading outcome=vote --samples 1 --property {names}"

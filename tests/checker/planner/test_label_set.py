@@ -23,6 +23,7 @@ from tests.checker.helpers.edited_outcomes import (
     in_place_of_the_median,
     take_steps_as_proved,
 )
+from tests.soaking import scaled
 
 MEDIAN = replace(HARDENED, outcome="median")
 
@@ -61,7 +62,7 @@ def test_cases_that_share_their_outcomes_find_the_same_as_each_alone(monkeypatch
     asked = properties_named(["decided-validity", "acceptance", "reward-consistency"])
     question = Question(4, 1, HARDENED, samples=3, properties=asked, has_edited_outcome=True)
     random, shared, verdicts = Random(0), EvidenceEngine(), set()
-    for _ in range(8):
+    for _ in range(scaled(ci=4, soak=8)):
         case = draw_instance(replace(question, byzantine=(1,)), random)
         together, alone = (
             engine.answer(question, case, asked, Budget(), is_proved=True).findings
@@ -88,7 +89,7 @@ class TestWithoutRandomEvidence:
             assert found.verdicts["range-validity"] == "violated"
             assert "the labels A to D" in str(found)
 
-    @pytest.mark.parametrize("seed", range(4))
+    @pytest.mark.parametrize("seed", range(scaled(ci=2, soak=4)))
     def test_a_flaw_for_any_one_lie_is_found(self, seed, monkeypatch):
         random = Random(seed)
         usual, lie = random.sample(range(3), 2) if seed else (2, 0)

@@ -7,6 +7,7 @@ from poqi_checker.poqi_protocol.proofs.induction import QuantifiedLemma
 from poqi_checker.poqi_protocol.proofs.solver import ProofVerdict
 from poqi_checker.poqi_protocol.proofs.termination import TERMINATION_THEOREM, queries
 from tests.checker.helpers.every_duty import all_duties
+from tests.soaking import scaled
 
 NEEDED_BY = {
     "input": [
@@ -88,7 +89,7 @@ def test_every_duty_is_dropped_below():
 
 
 @pytest.mark.slow  # Runs a proof.
-@pytest.mark.parametrize(("duty", "name"), NEEDS)
+@pytest.mark.parametrize(("duty", "name"), scaled(ci=NEEDS[::3], soak=NEEDS))
 def test_a_lemma_fails_without_the_duty(duty, name):
     (query,) = queries(dropped=duty, named=name)
     assert query.answer(None).verdict is not ProofVerdict.PROVED

@@ -17,6 +17,7 @@ from poqi_core.protocols import outcome_from_evidence
 from poqi_core.readings import HARDENED
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.edited_outcomes import in_place_of_the_median, take_steps_as_proved
+from tests.soaking import scaled
 
 RESULT = "SampleOutcome(tuple(facts), tuple(after), view)"
 AS_LIST = RESULT.replace("tuple(after)", "list(after)")
@@ -46,6 +47,9 @@ WRONG = {
         for label in ("Fraction(1, 2)", "'A'", "None", "[0]", "True")
     },
 }
+SOME_WRONG = scaled(ci=[*WRONG][::4], soak=[*WRONG])
+"""The wrong results for the other commands and functions, which share one test of the types."""
+
 QUESTIONS = (
     {"profile": "hardened"},
     {"profile": "synchronous"},
@@ -147,7 +151,7 @@ OTHER_COMMANDS = (
 
 
 @pytest.mark.slow_after_first
-@pytest.mark.parametrize("result", WRONG)
+@pytest.mark.parametrize("result", SOME_WRONG)
 def test_no_other_command_goes_on_with_a_wrong_result(result, monkeypatch, capsys):
     return_instead(monkeypatch, result, Random(result).choice(["True", LATE]))
     for command in OTHER_COMMANDS:
@@ -156,7 +160,7 @@ def test_no_other_command_goes_on_with_a_wrong_result(result, monkeypatch, capsy
 
 
 @pytest.mark.slow_after_first
-@pytest.mark.parametrize("result", WRONG)
+@pytest.mark.parametrize("result", SOME_WRONG)
 def test_a_function_names_the_wrong_result_as_its_command_does(result, monkeypatch):
     return_instead(monkeypatch, result)
     votes = [[0, 1], [0, 1], [1, 1], [1, 1]]

@@ -32,7 +32,7 @@ from poqi_core.runs.faults_and_networks import NONE
 from tests.changed_cores import run_with
 from tests.checker.helpers.edited_functions import edit, run_source
 from tests.checker.helpers.partial_answers import asked, begun, holding
-from tests.soaking import seed_range
+from tests.soaking import in_soak, seed_range
 from tests.test_edited_rules import CORE, copy_with
 
 SMALL = {"case": "AA?", "nodes": 3, "views": 1, "network": "rounds"}
@@ -236,7 +236,7 @@ def test_only_steps_of_the_question_count(function, condition, options, is_reach
     "options",
     [{}, {"network": "asynchronous"}, {"network": "lossy", "losses": 1}, {"engine": "reduced"}],
 )
-@pytest.mark.parametrize("function", ["_count_commit", "on_time_out"])
+@pytest.mark.parametrize("function", ["_count_commit", *in_soak("on_time_out")])
 def test_the_search_reaches_what_random_runs_miss(function, options, monkeypatch) -> None:
     monkeypatch.setattr(unreached_edits, "draw_cases", lambda _: ())
     text = inspect.getsource(getattr(published, function))

@@ -33,6 +33,7 @@ from tests.checker.helpers.partial_answers import asked
 from tests.checker.helpers.read_field_trials import IN_VIEWS, decide_if, search
 from tests.checker.helpers.safeguards import obstacle_to_views
 from tests.checker.helpers.unsafe_edits import harmless
+from tests.soaking import in_soak
 from tests.test_edited_rules import copy_with, edit_file
 
 pytestmark = pytest.mark.slow  # Searches edited rules.
@@ -68,7 +69,11 @@ def test_the_shipped_validation_refuses_them(monkeypatch) -> None:
 @pytest.mark.parametrize("name", IN_VIEWS)
 @pytest.mark.parametrize(
     "condition",
-    ["message.final is None", "message.final == -1", "state.log.heard and message.final is None"],
+    [
+        *in_soak("message.final is None"),
+        "message.final == -1",
+        "state.log.heard and message.final is None",
+    ],
 )
 def test_each_search_of_all_nodes_sends_what_is_accepted(name, condition, monkeypatch) -> None:
     accept(monkeypatch, condition)

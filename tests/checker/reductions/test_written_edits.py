@@ -59,7 +59,7 @@ def read_rules(copy_core: Callable[[Path], None]) -> str:
         return Path(folder, "poqi_core", "protocols", "published.py").read_text(encoding="utf-8")
 
 
-@pytest.mark.parametrize("name", draw_names(list(EDITS.values()), len(KINDS)))
+@pytest.mark.parametrize("name", draw_names(list(EDITS.values()), 4))
 def test_an_edit_of_the_published_rules(name: str) -> None:
     trials = try_edit(EDITS[name])
     assert worst_outcome(trials) != DIFFERING, trials

@@ -19,6 +19,7 @@ import pytest
 
 from poqi import Process, Protocol, Rebuilt, timer
 from poqi_checker.model import Findings, ModelError
+from tests.soaking import seed_range
 
 LIBRARY = """
 import sqlite3
@@ -136,7 +137,7 @@ def checked(bag: str, make: str, **parts: str) -> dict[str, str]:
 
 
 @pytest.mark.slow  # Runs a search.
-@pytest.mark.parametrize("seed", range(51))
+@pytest.mark.parametrize("seed", seed_range(ci=len(KEPT_CHANGES + OTHER_CHANGES), soak=200))
 def test_a_drawn_class_gets_the_verdicts_of_its_live_objects_or_none(seed: int) -> None:
     random, changes = Random(seed), KEPT_CHANGES + OTHER_CHANGES
     bag, change = list(BAGS)[seed % len(BAGS)], changes[seed % len(changes)]
