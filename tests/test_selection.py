@@ -94,7 +94,10 @@ for seconds in $(seq 40); do echo "$seconds.00s call     tests/test_a.py::test_$
 
 
 @pytest.mark.slow  # Starts other programs.
-@pytest.mark.parametrize("failing", ["nothing", "-n 1", "torch tests/extensions/custom"])
+@pytest.mark.parametrize(
+    "failing",
+    ["nothing", "-n 1 tests/extensions/cluster", "-n 1 tests/extensions/custom", "--ignore"],
+)
 def test_ci_runs_all_stages_and_fails_at_the_end(failing: str, tmp_path: Path) -> None:
     """Stand-ins take the place of Python and of all that the script would install."""
     shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
@@ -118,5 +121,5 @@ def test_the_workflow_has_a_job_for_each_stage() -> None:
     script = (ROOT / ".ci" / "run").read_text("utf-8")
     workflow = (ROOT / ".github" / "workflows" / "ci.yml").read_text("utf-8")
     (stages,) = re.findall(r'^all="(.+)"$', script, re.M)
-    assert set(re.findall(r"^if is_chosen (\w+)", script, re.M)) == set(stages.split())
+    assert set(re.findall(r"^ *if is_chosen (\w+)", script, re.M)) == set(stages.split())
     assert f"stage: [{', '.join(stages.split())}]" in workflow

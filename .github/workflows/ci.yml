@@ -18,7 +18,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        stage: [readme, cluster, custom, slow, oldest, newest, torch]
+        stage: [readme, cluster, custom, oldest, slow, newest, torch]
     runs-on: ubuntu-24.04
     timeout-minutes: 90
     env:
