@@ -17,7 +17,7 @@ from poqi_core.node.step_outputs import Send
 from poqi_core.runs.faults_and_networks import CRASH
 from poqi_core.runs.possible_events import Execution
 from tests.checker.helpers.check_command import report
-from tests.soaking import scaled
+from tests.soaking import in_soak
 from tests.spec.test_what_depends_on_each_reading import PUBLISHED, alternatives
 
 ROOT = Path(__file__).parent.parent
@@ -53,7 +53,7 @@ EVIDENCE = {
 ASSUMPTIONS = re.findall(
     r"^\| .+ \| `(-n .+)` \| (holds|violated) \| (holds|violated) \|$", PAGE, re.M
 )
-"""``(options, agreement, total order)`` for each row.  The last two take too long for CI."""
+"""``(options, agreement, total order)`` for each row.  The last takes too long for CI."""
 
 ENDED_BY = {
     name: (properties.split(", "), re.findall(r"`(.+?)`", readings))
@@ -80,7 +80,7 @@ def test_the_command_shows_the_verdict(claim: str, capsys) -> None:
 
 @pytest.mark.slow
 @pytest.mark.parametrize(
-    ("options", "agreement", "total_order"), scaled(ci=ASSUMPTIONS[:-2], soak=ASSUMPTIONS)
+    ("options", "agreement", "total_order"), [*ASSUMPTIONS[:-1], *in_soak(*ASSUMPTIONS[-1:])]
 )
 def test_the_verdicts_under_stronger_assumptions(options, agreement, total_order) -> None:
     names = "agreement,total-order,integrity,termination"

@@ -196,7 +196,7 @@ def test_ctrl_c_ends_with_what_is_known(monkeypatch: pytest.MonkeyPatch, capsys:
             "a quorum is 7 nodes, but there are only 5: no node can",
         ),
         (
-            "-n 3 -f 1 --samples 1 --profile hardened --property unanimity --engine plain",
+            "-n 3 -f 1 --samples 1 --profile hardened --property unanimity",
             "4 nodes are needed to tolerate 1",
         ),
         ("-n 4 -f 1 --network asynchronous --property agreement --samples 1", ""),
