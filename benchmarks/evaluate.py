@@ -145,7 +145,9 @@ def write_votes(path: Path, are_texts: bool) -> None:
     line = "t{},w{},class{}\n" if are_texts else "{},{},{}\n"
     with path.open("w") as file:
         file.write("task,worker,label\n")
-        file.writelines(map(line.format, tasks.tolist(), workers.tolist(), labels.tolist()))
+        file.writelines(
+            map(line.format, tasks.tolist(), workers.tolist(), labels.tolist(), strict=False)
+        )
 
 
 def reading(path: Path, has_schema: bool, with_pandas: bool) -> tuple[float, int]:

@@ -125,7 +125,7 @@ class NotedChunks(Machines):
         keep: object,
         *,
         are_fixed: bool,
-    ) -> Generator[InstanceResult, None, None]:
+    ) -> Generator[InstanceResult]:
         """Note the task, and search nothing."""
         self.chunks, self.search = chunks, search
         yield from ()

@@ -93,7 +93,7 @@ def outcome(ours: str | None, theirs: str | None) -> str:
         return "unread"
     try:
         return "same" if Fraction(ours) == Fraction(theirs) else "other"
-    except (ValueError, ZeroDivisionError):
+    except ValueError, ZeroDivisionError:
         # JudgeBench does not tell "much better" from "better".
         return "same" if ours.upper().replace(">>", ">") == theirs else "other"
 
@@ -107,7 +107,7 @@ def measure(path: Path) -> None:
         start = process_time()
         ours = poqi.agree({"model": [*texts]}, kind="texts", **keywords).answers
         each = 1000 * (process_time() - start) / len(texts)
-        counts = Counter(map(outcome, ours, theirs))
+        counts = Counter(map(outcome, ours, theirs, strict=False))
         parsed = counts["same"] + counts["other"] + counts["unread"]
         shares = " | ".join(f"{counts[one] / parsed:.2%}" for one in ("same", "other", "unread"))
         print(
@@ -116,7 +116,7 @@ def measure(path: Path) -> None:
         )
     if truth := true_answers(files[0]):
         agreed = poqi.agree([[text for text, _ in own] for own in by_model], kind="texts").answers
-        right = [*map(outcome, agreed, truth)].count("same")
+        right = [*map(outcome, agreed, truth, strict=False)].count("same")
         print(f"| {path} | {poqi.__version__} | the vote is right in {right / len(truth):.1%} |")
 
 

@@ -82,7 +82,7 @@ def find_addition(kind: FileKind, old: bytes, new: bytes | None) -> str | None:
         return None
     try:
         return next(_list_additions(kind, old, new), None)
-    except (ValueError, TypeError, KeyError, RecursionError, csv.Error, BadZipFile):
+    except ValueError, TypeError, KeyError, RecursionError, csv.Error, BadZipFile:
         return "content that is not in the format of the rest"
 
 

@@ -145,7 +145,7 @@ def find_differences(core: Path, other: Path) -> set[str] | None:
 
     try:
         differing = read_rules(core) ^ read_rules(other)
-    except (OSError, SyntaxError, ValueError):  # Whoever imports the module gets the error.
+    except OSError, SyntaxError, ValueError:  # Whoever imports the module gets the error.
         return None
     return {f"{file}:{part}" if part else file for file, part, _ in differing}
 
@@ -190,7 +190,8 @@ class _Comparison:
         if len(contents) != len(self._contents):
             return False
         changed = compress(
-            zip(contents, self._contents, strict=True), map(is_not, contents, self._contents)
+            zip(contents, self._contents, strict=True),
+            map(is_not, contents, self._contents, strict=False),
         )
         return all(unwatched_member(now) is before for now, before in changed)
 

@@ -19,7 +19,7 @@ def release_of(core: Path) -> str | None:
         try:
             if found := _VERSION.search((core / name).read_text(encoding="utf-8")):
                 return found[1]
-        except (OSError, ValueError):
+        except OSError, ValueError:
             continue
     return None
 

@@ -107,7 +107,7 @@ class LineWatch:
         """
         left, done = self._left_by_id, self._done
 
-        def on_call(frame: FrameType, event: str, _: object) -> "TraceFunction | None":
+        def on_call(frame: FrameType, event: str, _: object) -> TraceFunction | None:
             if (code := id(frame.f_code)) in done:
                 return None
             is_told = tell is not None and not tell(frame)
@@ -117,12 +117,12 @@ class LineWatch:
                 done.add(code)
             return on_line if left.get(code) else None
 
-        def on_line(frame: FrameType, event: str, _: object) -> "TraceFunction":
+        def on_line(frame: FrameType, event: str, _: object) -> TraceFunction:
             if event == "line":
                 left[id(frame.f_code)].discard(frame.f_lineno)
             return on_line
 
-        def on_event(frame: FrameType, event: str, what: object) -> "TraceFunction":
+        def on_event(frame: FrameType, event: str, what: object) -> TraceFunction:
             followers[id(frame.f_code)](frame, event, what)
             if id(frame.f_code) in left:
                 on_line(frame, event, what)

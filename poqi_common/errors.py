@@ -28,7 +28,7 @@ class Exit(IntEnum):
     """Exit status if the user pressed Ctrl-C before the result was known."""
 
     @classmethod
-    def of_verdict(cls, verdict: str) -> "Exit":
+    def of_verdict(cls, verdict: str) -> Exit:
         """Return the exit status for a verdict such as ``holds`` or ``violated``."""
         return {
             "holds": cls.OK,

@@ -190,7 +190,7 @@ def read_header(file: BinaryIO) -> Collection[str]:
             return [*json.JSONDecoder().raw_decode(text, first.end())[0]]
         lines = (line[0] for line in re.finditer(r".*\n?", text))
         return next(csv.reader(lines, delimiter=separator_of(text)))
-    except (ValueError, OSError, RecursionError, ImportError, csv.Error):
+    except ValueError, OSError, RecursionError, ImportError, csv.Error:
         return []
 
 
@@ -230,7 +230,7 @@ def _is_backup(file: BinaryIO) -> bool:
     try:
         with tarfile.open(fileobj=file, mode="r:gz") as archive:
             names = {*archive.getnames()}
-    except (tarfile.TarError, OSError, EOFError, zlib.error):
+    except tarfile.TarError, OSError, EOFError, zlib.error:
         return False
     nodes = (name.removesuffix(BACKUP_FILE) for name in names if name.endswith(f"/{BACKUP_FILE}"))
     return any(f"{node}cluster.toml" in names for node in nodes)

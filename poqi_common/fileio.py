@@ -38,7 +38,7 @@ def flush_file(descriptor: int) -> None:
         import fcntl
 
         fcntl.fcntl(descriptor, getattr(fcntl, "F_FULLFSYNC", -1))
-    except (ImportError, OSError):
+    except ImportError, OSError:
         os.fsync(descriptor)
 
 

@@ -32,7 +32,7 @@ def fitted_table(rows: Rows, width: int | None = None) -> str:
     for row in rows:
         parts = [textwrap.wrap(cell, widest) if len(cell) > widest else [cell] for cell in row]
         lines += [
-            " ".join(map(str.ljust, cells, widths)).rstrip()
+            " ".join(map(str.ljust, cells, widths, strict=False)).rstrip()
             for cells in zip_longest(*parts, fillvalue="")
         ]
     return "\n".join(lines)

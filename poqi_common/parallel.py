@@ -44,7 +44,7 @@ def fork_context() -> BaseContext | None:
     context = multiprocessing.get_context("fork")
     try:
         context.Lock()
-    except (ImportError, PermissionError, FileNotFoundError):
+    except ImportError, PermissionError, FileNotFoundError:
         return None
     return context
 
@@ -70,7 +70,7 @@ def _end_with_parent() -> None:
 
 def in_processes(
     work: Callable[[Item], Result], items: Iterable[Item], workers: int
-) -> Generator[tuple[Item, Result], None, None]:
+) -> Generator[tuple[Item, Result]]:
     """Apply ``work`` to each item in a process pool; yield ``(item, result)`` as each finishes.
 
     The workers inherit ``work``, so it need not be picklable.  Closing the generator kills them.
@@ -101,7 +101,7 @@ def in_order(
     meanwhile: Callable[[], object] = lambda: None,
     hear: Callable[[object], None] = lambda news: None,
     if_killed: Callable[[], Result] | None = None,
-) -> Generator[Result, None, None]:
+) -> Generator[Result]:
     """Apply ``work`` to each item in a process pool, and yield the results in order.
 
     Closing the generator kills the workers.
@@ -210,7 +210,7 @@ class _Worker(Generic[Item, Result]):
     def outcome(self, if_killed: Callable[[], Result] | None = None) -> Result | Failure:
         try:
             return cast("Result | Failure", self.pipe.recv())
-        except (EOFError, OSError):
+        except EOFError, OSError:
             if if_killed is not None:
                 self.close()
                 return if_killed()
@@ -228,7 +228,7 @@ class _Worker(Generic[Item, Result]):
         self.pipe.close()
 
 
-def _serve(work: Callable[[Item], Result], pipe: "Connection[object, Item]") -> None:
+def _serve(work: Callable[[Item], Result], pipe: Connection[object, Item]) -> None:
     serve_as_worker()
     _to_parent[:] = [pipe.send]
     with suppress(EOFError, ConnectionError):  # The parent has died.

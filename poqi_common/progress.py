@@ -194,7 +194,7 @@ class StepProgress(ProgressLine):
         self._total = total
         self(done, remark)
 
-    def _keep(self, latest: "_DoneAt") -> None:
+    def _keep(self, latest: _DoneAt) -> None:
         """Add a measurement to the sliding window from which the remaining time is estimated.
 
         The window covers only the second half of the elapsed time, because the speed may change.

@@ -61,5 +61,5 @@ def read_column_names(path: Path) -> list[str]:
         return re.split("[,\t]", line)
     try:
         return [*json.JSONDecoder().raw_decode(line)[0]]
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return []

@@ -128,7 +128,7 @@ def _list_edited_files(old_digests: Path, new_digests: Path) -> list[str]:
     new = read_rules(new_digests)
     try:
         old = read_rules(old_digests)
-    except (OSError, ValueError, KeyError):  # A merge can leave a conflict in the file.
+    except OSError, ValueError, KeyError:  # A merge can leave a conflict in the file.
         return []
     return sorted(file for file in {*old, *new} if old.get(file) != new.get(file))
 

@@ -82,7 +82,7 @@ class Statement:
     """
 
     head: str
-    block: tuple["Statement", ...]
+    block: tuple[Statement, ...]
     lines: range = field(default=range(0), compare=False)
 
 

@@ -176,7 +176,7 @@ class _Stream(io.RawIOBase):
     def isatty(self) -> bool:
         return self._opened.isatty()
 
-    def write(self, data: "ReadableBuffer", /) -> int | None:
+    def write(self, data: ReadableBuffer, /) -> int | None:
         """Write data, or discard it if an earlier write has failed.
 
         Raises:

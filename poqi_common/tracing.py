@@ -34,7 +34,7 @@ class _CallMonitor:
         sys.monitoring.register_callback(_TOOL, sys.monitoring.events.PY_START, self._on_start)
         atexit.register(sys.monitoring.set_events, _TOOL, 0)  # Modules are emptied after that.
 
-    def enter(self, tracer: "TraceFunction", is_exempt: Callable[[FrameType], bool]) -> None:
+    def enter(self, tracer: TraceFunction, is_exempt: Callable[[FrameType], bool]) -> None:
         with self._lock:
             self._tracers[get_ident()] = tracer
             self._is_exempt, self._idle_calls = is_exempt, 0
@@ -70,7 +70,7 @@ _MONITOR = _CallMonitor() if _IS_FREE else None
 
 @contextmanager
 def tracing_calls(
-    tracer: "TraceFunction", is_exempt: Callable[[FrameType], bool] | None = None
+    tracer: TraceFunction, is_exempt: Callable[[FrameType], bool] | None = None
 ) -> Iterator[None]:
     """Run the block as under ``sys.settrace(tracer)``.
 

@@ -95,7 +95,7 @@ class Record(NamedTuple):
     evidence: tuple[Basis, ...] = ()
     """The evidence from which the node computed the label of each sample, oldest first."""
 
-    def about(self, sample: int) -> "Record":
+    def about(self, sample: int) -> Record:
         """Return the record without its results for other samples; those for views stay."""
         return self._replace(
             history=tuple(entry for entry in self.history if entry.sample == sample),

@@ -56,7 +56,7 @@ class Shares:
     proof_without_liars: float = 0.1  # The weight of the proof there (paxos.py:repaired).
     afterwards: int = 250_000  # For runs on live objects, and invented numbers (test_libraries.py).
 
-    def only(self, method: str) -> "Shares":
+    def only(self, method: str) -> Shares:
         """Return this policy for ``searches``, ``random_runs`` or ``proof`` alone.
 
         Raises:

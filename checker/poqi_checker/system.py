@@ -56,7 +56,7 @@ class Alike(NamedTuple, Generic[Message]):
     """
 
     kinds: Sequence[Hashable]
-    address: "Callable[[Message], tuple[int, frozenset[int], Hashable]]"
+    address: Callable[[Message], tuple[int, frozenset[int], Hashable]]
 
 
 class Outcome(NamedTuple, Generic[State, Message, Shown]):
@@ -453,7 +453,7 @@ class EverShown(Generic[Shown]):
         """The names of the properties about the end of runs."""
         return tuple(self._in_the_end)
 
-    def only(self, names: Collection[str]) -> "EverShown[Shown]":
+    def only(self, names: Collection[str]) -> EverShown[Shown]:
         """Return an observer that checks only the properties ``names``."""
         return EverShown(
             {name: holds for name, holds in self._always.items() if name in names},

@@ -12,7 +12,7 @@ class Verdict(Enum):
     UNDETERMINED = "undetermined"
 
     @staticmethod
-    def of_all(verdicts: Iterable["Verdict"]) -> "Verdict":
+    def of_all(verdicts: Iterable[Verdict]) -> Verdict:
         """Return the worst of ``verdicts``, in the order violated, undetermined, holds."""
         found = set(verdicts)
         for verdict in (Verdict.VIOLATED, Verdict.UNDETERMINED):

@@ -117,7 +117,7 @@ class Client:
 class Clients:
     """All clients that a node accepts."""
 
-    def __init__(self, folder: NodeFolder, before: "Clients | None" = None) -> None:
+    def __init__(self, folder: NodeFolder, before: Clients | None = None) -> None:
         """Read the clients of a node from ``clients.toml``.
 
         On a reload, ``before`` holds the previous clients, whose input counters are carried over.

@@ -90,7 +90,7 @@ class Certificate:
     ties: tuple[bool, ...] | None = None
     ties_in_batch: tuple[int, ...] | None = None
 
-    def with_ties(self) -> "Certificate":
+    def with_ties(self) -> Certificate:
         """Return a copy in which :attr:`ties` is computed from :attr:`ties_in_batch`.
 
         The nodes sign only :attr:`ties_in_batch`, so a received certificate can have wrong
@@ -177,7 +177,7 @@ def read_certificate(path: Path) -> object:
             document = json.loads(decode_utf8(path.read_bytes()))
     except NotUtf8Error as error:
         raise ClusterError(f"{path} is not a certificate: {error}") from None
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         raise ClusterError(f"{path} is not a certificate") from None
     try:
         check_format(document if isinstance(document, dict) else {})

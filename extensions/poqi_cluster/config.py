@@ -114,7 +114,7 @@ class Member(Struct, frozen=True):
         """The SHA-256 of the public key in base64, for operators to compare."""
         return "SHA256:" + b64encode(sha256(self.key).digest()).decode().rstrip("=")
 
-    def with_keys_of(self, other: "Member") -> "Member":
+    def with_keys_of(self, other: Member) -> Member:
         """Return a copy of this member with the key and the certificate of ``other``."""
         return structs.replace(self, key=other.key, certificate=other.certificate)
 
@@ -200,12 +200,12 @@ class ClusterDescription(Struct, frozen=True, rename={"identity": "id", "members
         """The days and the gigabytes at which the cluster prunes its history."""
         return self.history_days, self.history_gigabytes
 
-    def with_new_history(self) -> "ClusterDescription":
+    def with_new_history(self) -> ClusterDescription:
         """Return a copy in which a history begins with this epoch."""
         name = quote(self.name, safe="", errors="replace") or "-"
         return structs.replace(self, history=f"poqi/{name}/{self.identity.hex()}")
 
-    def with_history_of(self, other: "ClusterDescription") -> "ClusterDescription":
+    def with_history_of(self, other: ClusterDescription) -> ClusterDescription:
         """Return a copy with the history and limits of ``other``, where this cluster names none."""
         days, gigabytes = self.history_limits
         return structs.replace(

@@ -54,7 +54,7 @@ class Model(Runnable, Generic[State, Event, Message, Shown, Seen]):
     system: System[State, Event, Message, Shown]
     observer: Observer[Shown, Seen]
 
-    def only(self, names: Collection[str]) -> "Model[State, Event, Message, Shown, Seen]":
+    def only(self, names: Collection[str]) -> Model[State, Event, Message, Shown, Seen]:
         """Return the model restricted to the properties ``names``.
 
         Raises:
@@ -77,7 +77,7 @@ class Model(Runnable, Generic[State, Event, Message, Shown, Seen]):
         """
         return self._race(engine).to_the_end(budget).exploration
 
-    def _race(self, engine: str, *, reduces: bool = True) -> "Race[_Explored[Event]]":
+    def _race(self, engine: str, *, reduces: bool = True) -> Race[_Explored[Event]]:
         system = GuardedSystem(self.system)
         # Cycles matter only to properties about the end of runs.  Without cycles, the search can
         # forget messages that no process needs any more.
@@ -95,7 +95,7 @@ class Model(Runnable, Generic[State, Event, Message, Shown, Seen]):
             observer = GuardedObserver(self.observer)
             return FastSearch(tables_of(engine), observer, alike=alike, compiles=engine == "fast")
 
-        def explore(engine: str, budget: Budget) -> "_Explored[Event]":
+        def explore(engine: str, budget: Budget) -> _Explored[Event]:
             search = None if engine == "reduced" else unreduced(engine)
             return self._explored_by(search, system, tables_of(engine), budget)
 
@@ -107,7 +107,7 @@ class Model(Runnable, Generic[State, Event, Message, Shown, Seen]):
         system: GuardedSystem[State, Event, Message, Shown],
         tables: Tables[int, int, int, Shown],
         budget: Budget,
-    ) -> "_Explored[Event]":
+    ) -> _Explored[Event]:
         """Go on with the search ``unreduced``; if it is None, search with ``reduced``."""
         observer = GuardedObserver(self.observer)
 
@@ -166,7 +166,7 @@ class Model(Runnable, Generic[State, Event, Message, Shown, Seen]):
         race = self._race(engine, reduces=reduces)
         return lambda budget: self._findings(race.go_on(budget), budget)
 
-    def _findings(self, found: "_Explored[Event]", budget: Budget) -> Findings:
+    def _findings(self, found: _Explored[Event], budget: Budget) -> Findings:
         explored, unknown, notes, messages = found
         results = [
             ModelResult.of_search(

@@ -222,7 +222,7 @@ class Protocol(Runnable, Generic[Kind]):
             *(*self.in_the_end, *self.leads_to, *self.settles, *self.sometimes),
         )
 
-    def only(self, names: Collection[str]) -> "Protocol[Kind]":
+    def only(self, names: Collection[str]) -> Protocol[Kind]:
         """Return a copy of the protocol that has only the properties in ``names``.
 
         Raises:
@@ -240,7 +240,7 @@ class Protocol(Runnable, Generic[Kind]):
         alone.sometimes = {name: it for name, it in self.sometimes.items() if name in names}
         return alone
 
-    def without_sometimes(self) -> "Protocol[Kind]":
+    def without_sometimes(self) -> Protocol[Kind]:
         """Return a copy of the protocol with only the properties that a run can violate."""
         return self.only([name for name in self.properties if name not in self.sometimes])
 
@@ -279,7 +279,7 @@ class Protocol(Runnable, Generic[Kind]):
             lambda faults: self._runs_with(faults, Lies(assembles=False)).run_setup,
         )
 
-    def _apart(self) -> "Protocol[Kind]":
+    def _apart(self) -> Protocol[Kind]:
         """Return a copy whose rules learn by themselves, so that it can run in another process."""
         apart, abstract = copy(self), self.refines
         apart.history = {name: copy(rule) for name, rule in self.history.items()}
@@ -624,7 +624,7 @@ class Protocol(Runnable, Generic[Kind]):
         return replace(result, reason=NEVER_CHANGES)
 
     @contextmanager
-    def _saving(self, path: str | Path | None) -> Iterator["SearchFolder | None"]:
+    def _saving(self, path: str | Path | None) -> Iterator[SearchFolder | None]:
         """Open the folder ``path``, if there is one, for the checkpoints of the block's search.
 
         Raises:
@@ -666,7 +666,7 @@ class Protocol(Runnable, Generic[Kind]):
     def _setups_for(self, run: ToldRun, name: str) -> Iterator[Callable[[], ProcessRunSetup]]:
         return self._setups_to_replay(self.for_run(run, name))
 
-    def for_run(self, run: ToldRun, name: str) -> "Protocol[Kind]":
+    def for_run(self, run: ToldRun, name: str) -> Protocol[Kind]:
         """Return the protocol with the properties that a replay of ``run`` needs.
 
         These are ``name``, or all if it is empty, and the history rules if the run shows recorded
@@ -679,7 +679,7 @@ class Protocol(Runnable, Generic[Kind]):
         asked = self.only([name, *(self.history if records else ())]) if name else self
         return asked._with_lies_of(run)
 
-    def _with_lies_of(self, run: ToldRun, *, swaps: bool = False) -> "Protocol[Kind]":
+    def _with_lies_of(self, run: ToldRun, *, swaps: bool = False) -> Protocol[Kind]:
         """Return a copy whose liars send whole messages and the lies of ``run``.
 
         With ``swaps`` they also send each of these lies with fields swapped.  The result is the
@@ -774,7 +774,7 @@ class Protocol(Runnable, Generic[Kind]):
         budget.is_turn_over = lambda: budget.work.done > work
         return self.check(budget=budget)
 
-    def _setups_to_replay(self, asked: "Protocol[Kind]") -> Iterator[Callable[[], ProcessRunSetup]]:
+    def _setups_to_replay(self, asked: Protocol[Kind]) -> Iterator[Callable[[], ProcessRunSetup]]:
         """Yield the setups of ``asked``, a copy with fewer properties, for a recorded run.
 
         With ``history`` or ``refines``, a message that no honest process gets is not a step that

@@ -100,7 +100,7 @@ def _format_row(title: str, shares: Shares, width: int) -> str:
 def _align(title: str, cells: Iterable[str], width: int) -> str:
     """Put cells into their columns; a title beyond ``width`` gets a line of its own."""
     start = title.ljust(width) if len(title) <= width else f"{title}\n{'':{width}}"
-    return start + "".join(map(str.rjust, cells, _WIDTHS))
+    return start + "".join(map(str.rjust, cells, _WIDTHS, strict=False))
 
 
 def _describe_liars(scenario: AttackScenario) -> str:

@@ -64,7 +64,7 @@ class Certified(NamedTuple):
     by_placement: list[Shares]
     right_without_liars: Flags
     quorum: int | None = None
-    if_named: "Certified | None" = None
+    if_named: Certified | None = None
     known_to_break: Flags | None = None
     in_step: int | None = None
     run: WholeRun | None = None

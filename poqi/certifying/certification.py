@@ -123,7 +123,7 @@ class AttackScenario:
         outputs = self.outputs
         gate = Gate(min(self.faults, most_faults(outputs.nodes)))
 
-        def scores(rows: "Integers | slice[int | None, int | None, None]") -> NDArray[np.float64]:
+        def scores(rows: Integers | slice[int | None, int | None, None]) -> NDArray[np.float64]:
             return outputs.vectors[:, rows]
 
         if edited_rules("evidence"):
@@ -341,7 +341,9 @@ def _searched(
     known = _worst_cases(protocol, asked, scenario.workers)
     worst = {pattern: known[plain].renamed(names) for pattern, (plain, names) in alike.items()}
     harms = {
-        faulty: np.array([*map(_harm_of, map(worst.__getitem__, own), rows[:, -1].tolist())]).T
+        faulty: np.array(
+            [*map(_harm_of, map(worst.__getitem__, own), rows[:, -1].tolist(), strict=False)]
+        ).T
         for faulty, own in patterns.items()
     }
 

@@ -305,7 +305,7 @@ def as_text(answer: Robustness) -> str:
             "-" if share is None else formatted(share, 2)
             for formatted, share in zip(_FORMATS, figures, strict=True)
         )
-        rows.append([who, *map(str.rjust, shares, map(len, _HEADER[1:]))])
+        rows.append([who, *map(str.rjust, shares, map(len, _HEADER[1:]), strict=False)])
     scope = [
         ("protocol", _protocol_of(answer)),
         (

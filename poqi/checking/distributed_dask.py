@@ -42,7 +42,7 @@ def find_scheduler(given: str) -> str:
     if Path(given).is_file():
         try:
             address = str(json.loads(Path(given).read_bytes())["address"])
-        except (OSError, ValueError, LookupError, TypeError):
+        except OSError, ValueError, LookupError, TypeError:
             raise CommandError(
                 f"{given} has no address; name the file of dask scheduler --scheduler-file"
             ) from None
@@ -191,7 +191,7 @@ class DaskMachines(Machines):
             paused = [address for address, one in workers.items() if one["status"] == "paused"]
             if paused and not obstacle:
                 obstacle = self._describe_held_chunks(paused)
-        except (OSError, AttributeError):  # A closed client has no scheduler.
+        except OSError, AttributeError:  # A closed client has no scheduler.
             workers, obstacle = {}, "the Dask scheduler does not answer, so the cases wait for it"
         self._next_look = time.monotonic() + _BETWEEN_LOOKS
         # The chunks report a scheduler that is gone.

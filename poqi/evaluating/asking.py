@@ -70,7 +70,7 @@ def ask_models(
     if needs_truth and source.kind in ONLY_FOR_EVALUATE:
         raise CommandError(f"--kind {source.kind} is supported only by poqi evaluate")
 
-    def tell(news: "Announcement | ModelProgress") -> None:
+    def tell(news: Announcement | ModelProgress) -> None:
         if isinstance(news, Announcement) and news.kinds:
             check_before_asking(source, news.kinds, news.has_estimator, check)
         _tell(news, command)
@@ -78,7 +78,7 @@ def ask_models(
     with _as_command_errors():
         job = _build_job(source, request, result_files)
 
-        def read(needs: "ColumnNeeds") -> "InputSet":
+        def read(needs: ColumnNeeds) -> InputSet:
             inputs = _read_inputs(source, request, job, needs)
             if needs_truth and not inputs.truth and source.truth is None:
                 print_warnings(command, inputs.warnings)
@@ -139,7 +139,7 @@ def _as_command_errors() -> Iterator[None]:
 
 def _build_job(
     source: AnswerSource, request: ReadRequest, result_files: Sequence[Path | None]
-) -> "Job":
+) -> Job:
     """Collect the options for all models.
 
     Raises:
@@ -174,8 +174,8 @@ def _build_job(
 
 
 def _read_inputs(
-    source: AnswerSource, request: ReadRequest, job: "Job", needs: "ColumnNeeds"
-) -> "InputSet":
+    source: AnswerSource, request: ReadRequest, job: Job, needs: ColumnNeeds
+) -> InputSet:
     """Read the inputs, or the first ``--samples`` of them, and say how they were understood.
 
     Raises:
@@ -206,7 +206,7 @@ def _read_inputs(
 
 
 def _read_as_trial(
-    source: AnswerSource, asked: "AskedModels", job: "Job", command: str, *, needs_truth: bool
+    source: AnswerSource, asked: AskedModels, job: Job, command: str, *, needs_truth: bool
 ) -> AnswerSource:
     """Let the answers to the first inputs be read as those to all would be.
 
@@ -229,7 +229,7 @@ def _read_as_trial(
     return replace(source, answers=without_truth(asked), truth=None)
 
 
-def _tell(news: "Announcement | ModelProgress", command: str) -> None:
+def _tell(news: Announcement | ModelProgress, command: str) -> None:
     from poqi_ensembles.models.ask import Announcement
 
     if isinstance(news, Announcement):
@@ -252,7 +252,7 @@ def _say_prompts(title: str, prompts: Mapping[str, str]) -> None:
             _say(f"and {len(prompt) - _LONGEST_PROMPT:,} more characters")
 
 
-def _sum_up(asked: "AskedModels", cache: Path) -> None:
+def _sum_up(asked: AskedModels, cache: Path) -> None:
     """Say how the inputs were prepared, and how many answers were in the cache."""
     for preparation, names in _grouped(asked.preparation).items():
         who = "each model" if len(names) == len(asked.files) else ", ".join(names)
@@ -264,7 +264,7 @@ def _sum_up(asked: "AskedModels", cache: Path) -> None:
     _say(f"{cached:,} of {counted(total, 'answer')} from the cache in {cache}{hint}")
 
 
-def _say_folders(asked: "AskedModels") -> None:
+def _say_folders(asked: AskedModels) -> None:
     """Say which subfolder each class number means, if the models have only numbers."""
     from poqi_ensembles.models.answers.folders import classes_of_folders
     from poqi_ensembles.models.cache.outputs import note_in

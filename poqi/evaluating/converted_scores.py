@@ -39,6 +39,6 @@ def convert_scores(reading: LoadedAnswers) -> LoadedAnswers:
 
 
 # Pickled evaluations refer to this function by its module and name.
-def select_samples(vectors: Floats, samples: "Integers | slice[int | None]") -> Floats:
+def select_samples(vectors: Floats, samples: Integers | slice[int | None]) -> Floats:
     """Return the probabilities of all models for some samples."""
     return vectors[:, samples]

@@ -57,7 +57,7 @@ class Evaluator:
             )
         return warnings
 
-    def prepare_simulation(self) -> "Evaluator":
+    def prepare_simulation(self) -> Evaluator:
         """Return an evaluator with converted scores, if a simulation will need all of them."""
         reading = self.reading
         if not reading.has_classes or needs_no_messages(self.rules, len(reading.sources)):

@@ -108,7 +108,7 @@ class AnswerSource:
     data_set: str | None = None
     inputs: tuple[Path, ...] | None = None
     models: ModelsToAsk = field(default_factory=ModelsToAsk)
-    previews: "InputSet | None" = None
+    previews: InputSet | None = None
     samples: int | None = None
     nodes: tuple[str, ...] | None = None
     exclude: tuple[str, ...] | None = None

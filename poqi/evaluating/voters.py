@@ -28,7 +28,7 @@ class Voters(NamedTuple):
     reading: LoadedAnswers | None = None
 
     @classmethod
-    def of(cls, reading: LoadedAnswers) -> "Voters":
+    def of(cls, reading: LoadedAnswers) -> Voters:
         """Return the models that have given these answers."""
         return cls(reading.names, reading.aliases, reading.kind, reading)
 

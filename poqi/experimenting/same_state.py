@@ -48,7 +48,7 @@ class GeneratorStates(NamedTuple):
     torch: NDArray[np.uint8] | None
 
     @classmethod
-    def read(cls) -> "GeneratorStates":
+    def read(cls) -> GeneratorStates:
         """Return the present states; torch is not imported for that."""
         torch = sys.modules.get("torch")
         of_torch = None if torch is None else torch.get_rng_state().numpy()

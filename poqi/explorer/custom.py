@@ -46,7 +46,7 @@ class _Case:
             except LearnedError:
                 self._setup = None
 
-    def beginnings(self, setup: OwnSetup) -> list["_OwnBeginning"]:
+    def beginnings(self, setup: OwnSetup) -> list[_OwnBeginning]:
         """List the initial states."""
         system, beginnings = setup.system, []
         states = [system.initial(process) for process in system.processes]

@@ -85,7 +85,7 @@ class _Position:
     """
 
     def __init__(
-        self, beginning: AnyBeginning, steps: Sequence[object], before: "_Position | None" = None
+        self, beginning: AnyBeginning, steps: Sequence[object], before: _Position | None = None
     ) -> None:
         """Take ``steps``; ``before`` is the position before the last of them, if it is known."""
         self.beginning, self.steps, self._before = beginning, steps, before

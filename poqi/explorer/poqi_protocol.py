@@ -82,7 +82,7 @@ class ChosenRun(PoqiRun):
 class ScenarioRun(ChosenRun):
     """A run in which liars can send all that they can in a check."""
 
-    def __init__(self, scenario: "Scenario") -> None:
+    def __init__(self, scenario: Scenario) -> None:
         instance = scenario.instance
         run = replace(
             instance.run(scenario.network, ()),

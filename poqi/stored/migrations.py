@@ -34,7 +34,7 @@ _LATER_READINGS = "conflict_rule", "name_sample", "other_view", "reward", "own_v
 _MALFORMED_UP_TO_0_19 = "it names a node, view, sample or label that does not exist"
 
 
-def _fill(record: "DataclassInstance", state: State) -> None:
+def _fill(record: DataclassInstance, state: State) -> None:
     """Set the stored fields.  Only a default that a factory makes is not in the class."""
     for field in fields(record):
         if field.default_factory is not MISSING:
@@ -132,7 +132,7 @@ def find_reason(words: str) -> Reason:
 class HistoriesOfRuns(UserDict[int, object]):
     """Node number -> its decisions, for which 0.2 has stored the runs of the nodes."""
 
-    def __setstate__(self, state: "Mapping[str, Mapping[int, NodeRun]]") -> None:
+    def __setstate__(self, state: Mapping[str, Mapping[int, NodeRun]]) -> None:
         self.data = {node: run.history for node, run in state["_runs"].items()}
 
     def __reduce__(self) -> tuple[object, ...]:

@@ -42,7 +42,7 @@ class MessageContent(NamedTuple):
     labels: tuple[Label, ...] = ()
     objects: bool = False
 
-    def relabelled(self, own: Label) -> "MessageContent":
+    def relabelled(self, own: Label) -> MessageContent:
         """Return the content with the labels 0 and ``own`` swapped."""
         return self._replace(labels=tuple(exchanged(label, own) for label in self.labels))
 

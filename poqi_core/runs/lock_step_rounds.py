@@ -745,7 +745,7 @@ class Rounds:
                 self.number = number
         return None
 
-    def ahead(self) -> "Rounds | None":
+    def ahead(self) -> Rounds | None:
         """Return a copy advanced to the first round with a pending event; None if none comes."""
         later = copy(self)
         while next(later.pending(), None) is None:

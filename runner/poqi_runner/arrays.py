@@ -122,7 +122,7 @@ class GrowingArray:
         return np.memmap(self._held, np.float64, "r+").reshape(-1, self._columns)
 
 
-def row_slices(rows: int, columns: int) -> Iterator["slice[int, int, None]"]:
+def row_slices(rows: int, columns: int) -> Iterator[slice[int, int, None]]:
     """Yield row slices that split an array into chunks of about ``_PIECE`` values."""
     step = max(1, _PIECE // max(columns, 1))
     return (slice(start, min(start + step, rows)) for start in range(0, rows, step))

@@ -112,7 +112,7 @@ def array_of(content: object) -> AnyArray:
 def _plain(content: object, dtype: type[np.float64] | None = None) -> AnyArray:
     try:
         array: AnyArray = np.array(content, dtype)
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         raise NoArrayError("its items differ in shape or type") from None
     if array.dtype.kind not in "biufU":
         raise NoArrayError("it has other objects than texts and numbers")

@@ -42,7 +42,7 @@ def digest(path: Path) -> str:
         return hashlib.file_digest(stream, "sha256").hexdigest()
 
 
-def machine_and_versions(device: "torch.device") -> Note:
+def machine_and_versions(device: torch.device) -> Note:
     """Describe the machine and the versions of the installed packages.
 
     Results can differ in their last bits between machines or versions.

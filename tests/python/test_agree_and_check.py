@@ -44,13 +44,13 @@ class Tensor:
     def __array__(self, dtype: object = None, copy: object = None) -> NDArray[np.float64]:
         raise TypeError("can't convert cuda:0 device type tensor to numpy")
 
-    def detach(self) -> "Tensor":
+    def detach(self) -> Tensor:
         return Tensor(self._values, *self._done, "detached")
 
-    def cpu(self) -> "Tensor":
+    def cpu(self) -> Tensor:
         return Tensor(self._values, *self._done, "copied")
 
-    def double(self) -> "Tensor":
+    def double(self) -> Tensor:
         return Tensor(self._values, *self._done, "converted")
 
     def numpy(self) -> NDArray[np.float64]:

@@ -117,7 +117,7 @@ def check_both_ways(command: str, named: dict, options: str) -> None:
     try:
         with warnings.catch_warnings(action="error"):
             request = call(command, 4, 1, **{"workers": None, **named})
-    except (ValueError, UserWarning):
+    except ValueError, UserWarning:
         with redirect_stderr(StringIO()):
             assert main(shlex.split(line)) == 2
     else:

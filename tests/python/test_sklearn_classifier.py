@@ -37,7 +37,7 @@ def test_it_passes_the_checks_of_scikit_learn(
 class Poisoned(KNeighborsClassifier):
     """A model that is trained with wrong labels."""
 
-    def fit(self, X: object, y: np.ndarray) -> "Poisoned":  # noqa: N803
+    def fit(self, X: object, y: np.ndarray) -> Poisoned:  # noqa: N803
         super().fit(X, np.roll(y, 1))
         return self
 

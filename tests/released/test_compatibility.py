@@ -115,7 +115,7 @@ def typed(action: argparse.Action) -> list[str]:
         try:
             assert action.type is None or callable(action.type)
             (action.type or str)(value)
-        except (argparse.ArgumentTypeError, ValueError):
+        except argparse.ArgumentTypeError, ValueError:
             continue
         return [*words, str(value)]
     raise AssertionError(f"the test knows no value for {action.option_strings}")

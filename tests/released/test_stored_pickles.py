@@ -70,7 +70,7 @@ def test_plain_pickle_gives_the_same_result_or_none(release: str) -> None:
             wanted = contents(load(pickled))
             try:
                 plain = pickle.loads(pickled)
-            except (ImportError, AttributeError, TypeError):
+            except ImportError, AttributeError, TypeError:
                 assert release != LAST_RELEASE, name
             else:
                 assert contents(plain) == wanted, name

@@ -113,7 +113,7 @@ class Shrinker(Generic[Step]):
 
         The states of the last attempt are reused, up to the first step that differs.
         """
-        same = sum(takewhile(bool, map(is_, steps, self._taken[:-1])))
+        same = sum(takewhile(bool, map(is_, steps, self._taken[:-1], strict=False)))
         del self._taken[same:], self._reached[same + 1 :]
         for step in steps[same:]:
             run = self._reached[-1].fork()
@@ -308,7 +308,7 @@ class RunShrinker:
         best = self._best
         if replace(plan, deliveries=()) != replace(best.run, deliveries=()):
             return self._begin(plan)
-        shared = list(map(eq, plan.deliveries, self.run.deliveries[:-1]))
+        shared = list(map(eq, plan.deliveries, self.run.deliveries[:-1], strict=False))
         length = sum(takewhile(bool, shared))
         if self._prefixes_of is not best:
             self._prefixes_of, self._prefixes = best, [self._begin(best.run)]

@@ -45,7 +45,9 @@ def first_run(
 
     def first(states: Iterable[Vector]) -> set[Vector]:
         # Several remain if they differ only in what was sent.  The events decide between these.
-        keys = {state: tuple(map(text, range(len(automata)), state)) for state in states}
+        keys = {
+            state: tuple(map(text, range(len(automata)), state, strict=False)) for state in states
+        }
         least = min(keys.values())
         return {state for state, key in keys.items() if key == least}
 

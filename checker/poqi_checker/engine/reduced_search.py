@@ -62,7 +62,7 @@ class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
             if not edge.needs & missing
         ]
 
-    def _extend(self, macros: "ProcessMacroSteps[State, Event, Message, Shown, Seen]") -> None:
+    def _extend(self, macros: ProcessMacroSteps[State, Event, Message, Shown, Seen]) -> None:
         """Compute the macro-steps that are one event longer than those found so far."""
         check_budget(len(self._distances))
         depth = len(self._targets)
@@ -87,7 +87,7 @@ class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
         self._layers.append(following)
 
     def _left_to_send(
-        self, macros: "ProcessMacroSteps[State, Event, Message, Shown, Seen]", local: int
+        self, macros: ProcessMacroSteps[State, Event, Message, Shown, Seen], local: int
     ) -> int | None:
         """Return the messages that alone keep a run from ending in ``local``; None if more does.
 
@@ -101,7 +101,7 @@ class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
 
     def _without_dominated(
         self,
-        macros: "ProcessMacroSteps[State, Event, Message, Shown, Seen]",
+        macros: ProcessMacroSteps[State, Event, Message, Shown, Seen],
         found: list[int],
         depth: int,
     ) -> list[int]:
@@ -125,7 +125,7 @@ class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
         return left
 
     def targets(
-        self, macros: "ProcessMacroSteps[State, Event, Message, Shown, Seen]", depth: int
+        self, macros: ProcessMacroSteps[State, Event, Message, Shown, Seen], depth: int
     ) -> list[int] | None:
         """Return the local states in which the macro-steps of ``depth`` + 1 events end.
 
@@ -140,7 +140,7 @@ class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
 
     def can_become(
         self,
-        macros: "ProcessMacroSteps[State, Event, Message, Shown, Seen]",
+        macros: ProcessMacroSteps[State, Event, Message, Shown, Seen],
         local: int,
         deliveries: int,
     ) -> bool:
@@ -156,7 +156,7 @@ class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
 
     def events_to_end(
         self,
-        macros: "ProcessMacroSteps[State, Event, Message, Shown, Seen]",
+        macros: ProcessMacroSteps[State, Event, Message, Shown, Seen],
         within: int | None,
         is_heeded: Callable[[int], bool],
     ) -> int | None:
@@ -176,7 +176,7 @@ class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
 
     def path(
         self,
-        macros: "ProcessMacroSteps[State, Event, Message, Shown, Seen]",
+        macros: ProcessMacroSteps[State, Event, Message, Shown, Seen],
         target: int | None,
         is_heeded: Callable[[int], bool],
     ) -> list[Edge]:

@@ -204,7 +204,7 @@ class StateGraph(EdgeGraph, ABC, Generic[State, Event, Message, Shown, Seen]):
             answers[index] = condition(example)
         return answers[self._classes]
 
-    def _reach(self, sources: Flags, closed: Flags) -> "Reached":
+    def _reach(self, sources: Flags, closed: Flags) -> Reached:
         """Return the states reachable from ``sources`` without entering a ``closed`` state."""
         count = len(sources)
         before, order = np.full(count, UNREACHED, np.int32), np.empty(count, np.int32)
@@ -241,7 +241,7 @@ class StateGraph(EdgeGraph, ABC, Generic[State, Event, Message, Shown, Seen]):
             if (move.process_index, move.occurrence, move.target) == (index, occurrence, after)
         )
 
-    def _path(self, reached: "Reached", state: int) -> list[int]:
+    def _path(self, reached: Reached, state: int) -> list[int]:
         """Follow the predecessors in ``reached``, and return the path that leads to ``state``."""
         path = [state]
         while reached.before[path[-1]] != NO_STATE:

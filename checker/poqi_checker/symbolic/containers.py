@@ -353,7 +353,7 @@ class Containers(Integers):
             return eq(a.number, b.number)
         class_a, other = class_of(a), class_of(b)
         if isinstance(a, Struct) and isinstance(b, Struct) and class_a is other:
-            return and_(*map(self.equal, a.fields.values(), b.fields.values()))
+            return and_(*map(self.equal, a.fields.values(), b.fields.values(), strict=False))
         # A named tuple equals any other tuple with the same items.
         if (issubclass(class_a, tuple) and issubclass(other, tuple)) or class_a is other is list:
             return self._equal_sequences(a, b)
@@ -366,7 +366,7 @@ class Containers(Integers):
             return ite_bool(a, b, not_(b))
         if isinstance(a, Mask) or isinstance(b, Mask):
             a, b = as_mask(a, self.width), as_mask(b, self.width)
-            return and_(*map(self._equal_numbers, a.bits, b.bits), eq(a.high, b.high))
+            return and_(*map(self._equal_numbers, a.bits, b.bits, strict=False), eq(a.high, b.high))
         return eq(as_integer(a), as_integer(b))
 
     def _equal_sequences(self, a: Value, b: Value) -> Bool:
@@ -406,7 +406,7 @@ class Containers(Integers):
         slots = self.slots(container, in_order=False)
         cases = [(slot.there, slot.item) for slot in slots]
         found = (self.is_among(x, [case]) for case in cases)
-        return or_(*map(unknown_in_block, slots, found))
+        return or_(*map(unknown_in_block, slots, found, strict=False))
 
     def identical(self, a: Value, b: Value) -> Bool:
         """Return ``a is b``."""

@@ -73,7 +73,7 @@ class _Frame:
 
     function: FunctionType
     cells: dict[str, Binding]
-    outer: "_Frame | None" = None
+    outer: _Frame | None = None
     returns: list[tuple[Path, Value]] = field(default_factory=list)
     yields: list[tuple[Path, ItemSlot]] = field(default_factory=list)
     jumps: dict[type, list[Bool]] = field(default_factory=dict)
@@ -226,7 +226,7 @@ class Executor(Functions):
                 return self.lift(member)
         raise UnsupportedError(f"reads the attribute {name} of a {cls.__name__}")
 
-    def _cached_property(self, x: Value, member: "cached_property[object]", name: str) -> Value:
+    def _cached_property(self, x: Value, member: cached_property[object], name: str) -> Value:
         """Compute the value anew.  That equals CPython's stored one only if nothing can change."""
         if not (isinstance(x, Struct) and x.cls.__dictoffset__ and _is_immutable(x)):
             raise UnsupportedError(f"reads the cached_property {name} of an object that can change")

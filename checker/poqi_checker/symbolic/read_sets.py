@@ -18,7 +18,7 @@ class ReadSet(NamedTuple):
     definitions: frozenset[Name] = frozenset()
     attributes: frozenset[Name] = frozenset()
 
-    def union(self, other: "ReadSet") -> "ReadSet":
+    def union(self, other: ReadSet) -> ReadSet:
         """Return what either execution has read."""
         return ReadSet(self.definitions | other.definitions, self.attributes | other.attributes)
 

@@ -64,7 +64,7 @@ class Solver:
         """Add a fact."""
         self._solver.from_string(f"{self._definitions([fact])}(assert {_name(fact)})")
 
-    def model(self, needed: Bool, *ranks: Collection[Bool]) -> "Assignment | None":
+    def model(self, needed: Bool, *ranks: Collection[Bool]) -> Assignment | None:
         """Return values with which ``needed`` is true, and many soft constraints; or None.
 
         Of constraints that contradict each other, the last is given up.  z3 also blames some that

@@ -17,9 +17,9 @@ class Expr:
 
     op: str
     is_bool: bool
-    args: tuple["Expr | int", ...]
+    args: tuple[Expr | int, ...]
     serial: int
-    negation: "Expr | None" = None
+    negation: Expr | None = None
 
     def __bool__(self) -> bool:
         raise TypeError("a symbolic value was taken for a constant")

@@ -49,7 +49,7 @@ class Struct:
     cls: type
     fields: dict[str, Value]
     identity: Int
-    merged: "tuple[Bool, Struct, Struct] | None" = None
+    merged: tuple[Bool, Struct, Struct] | None = None
 
 
 class ItemSlot(NamedTuple):
@@ -71,7 +71,7 @@ class Items:
 
     slots: list[ItemSlot]
     cls: type = tuple
-    merged: "tuple[Bool, Items, Items] | None" = None
+    merged: tuple[Bool, Items, Items] | None = None
 
 
 @dataclass(eq=False)

@@ -287,7 +287,7 @@ def _parquet(columns: Columns) -> bytes:
     for name, cells in columns.items():
         try:
             arrays[name] = array(cells)
-        except (ArrowException, OverflowError, UnicodeError):
+        except ArrowException, OverflowError, UnicodeError:
             arrays[name] = array(
                 [None if one is None else _encoded(str(one)).decode() for one in cells]
             )

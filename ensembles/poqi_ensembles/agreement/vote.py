@@ -208,7 +208,7 @@ def describe_edited_vote(edits: Sequence[str]) -> str:
 
 def _history_of_labels(labels: Integers) -> tuple[Entry, ...]:
     samples = np.flatnonzero(labels != UNDECIDED)
-    return tuple(map(Entry, samples.tolist(), labels[samples].tolist()))
+    return tuple(map(Entry, samples.tolist(), labels[samples].tolist(), strict=False))
 
 
 def _history_of_run(run: NodeRun, kept: Integers | None) -> tuple[Entry, ...]:
@@ -278,7 +278,7 @@ def simulate(
     answers: NodeAnswers,
     scores: VoteScores,
     rules: Rules,
-    watch: Callable[["slice[int, int, None]", Floats], object] = lambda here, lies: None,
+    watch: Callable[[slice[int, int, None], Floats], object] = lambda here, lies: None,
     progress: Callable[[int], object] = lambda done: None,
     log: SampleLog | None = None,
 ) -> Agreement:

@@ -14,7 +14,7 @@ class Block(NamedTuple):
     head: Sequence[str]
     figures: Sequence[Sequence[str]]
 
-    def without_empty_rows(self) -> "Block":
+    def without_empty_rows(self) -> Block:
         """Return the block as a table of its own, which needs no row for the first method."""
         kept = [place for place, cells in enumerate(self.figures) if any(cells)]
         return Block([self.rows[at] for at in kept], self.head, [self.figures[at] for at in kept])

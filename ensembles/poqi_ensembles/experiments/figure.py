@@ -92,7 +92,7 @@ class _Style(NamedTuple):
     """None if lines join the points.  Named liars have no order, so there a bound is a short line
     that reaches so far to both sides."""
 
-    def make_line(self, at: Sequence[float] = (), accuracies: Sequence[float] = ()) -> "Line2D":
+    def make_line(self, at: Sequence[float] = (), accuracies: Sequence[float] = ()) -> Line2D:
         """Return the line of the method.  A dark edge keeps the shape of a light marker clear."""
         from matplotlib.lines import Line2D
 
@@ -101,7 +101,7 @@ class _Style(NamedTuple):
         line.set_linestyle("-" if self.reach is None else "none")
         return line
 
-    def make_bound(self, at: Sequence[float], bounds: Sequence[float], linestyle: str) -> "Line2D":
+    def make_bound(self, at: Sequence[float], bounds: Sequence[float], linestyle: str) -> Line2D:
         """Return a line with hollow markers, behind any method that meets it."""
         line = self.make_line(at, bounds)
         line.set(linestyle=linestyle, linewidth=0.8, zorder=1.5)
@@ -112,7 +112,7 @@ class _Style(NamedTuple):
         return line
 
 
-def draw(rows: Sequence[ExperimentRow], samples: int) -> "Figure":
+def draw(rows: Sequence[ExperimentRow], samples: int) -> Figure:
     """Draw the figure, without the global state of pyplot.
 
     Raises:
@@ -196,7 +196,7 @@ def _choose_styles(methods: Sequence[str], *, are_joined: bool) -> dict[str, _St
     }
 
 
-def _label_liars(axes: "Axes", rows: Sequence[ExperimentRow], room: float) -> dict[str, int]:
+def _label_liars(axes: Axes, rows: Sequence[ExperimentRow], room: float) -> dict[str, int]:
     """Label the axis of the liars, ``room`` inches long; return each ``faulty_nodes`` -> place."""
     places = {row.faulty_nodes: row.liars for row in sorted(rows, key=lambda row: row.liars)}
     axes.set_xlabel("liars")
@@ -224,7 +224,7 @@ def _label_liars(axes: "Axes", rows: Sequence[ExperimentRow], room: float) -> di
 
 
 def _draw_panel(
-    axes: "Axes",
+    axes: Axes,
     rows: Sequence[ExperimentRow],
     samples: int,
     styles: dict[str, _Style],
@@ -255,7 +255,7 @@ def _draw_panel(
 
 
 def _draw_costs(
-    axes: "Axes",
+    axes: Axes,
     rows: Sequence[ExperimentRow],
     samples: int,
     styles: dict[str, _Style],
@@ -281,7 +281,7 @@ def _draw_costs(
     _finish_panel(axes)
 
 
-def _label_bytes(axes: "Axes", sizes: Sequence[float]) -> None:
+def _label_bytes(axes: Axes, sizes: Sequence[float]) -> None:
     """Give the axis whole powers of ten at its ends, and 0 only if a method sends nothing."""
     from matplotlib.ticker import EngFormatter, NullFormatter
 
@@ -297,7 +297,7 @@ def _label_bytes(axes: "Axes", sizes: Sequence[float]) -> None:
     axes.set_xlabel("bytes for a sample")
 
 
-def _finish_panel(axes: "Axes") -> None:
+def _finish_panel(axes: Axes) -> None:
     axes.ticklabel_format(axis="y", useOffset=False)
     axes.grid(axis="y", color="0.9", linewidth=0.6)
     axes.set_axisbelow(True)
@@ -326,7 +326,7 @@ def _choose_range(rows: Sequence[ExperimentRow], samples: int) -> tuple[float, f
 
 
 def _add_legend(
-    figure: "Figure", styles: dict[str, _Style], notes: Sequence[str], width: float
+    figure: Figure, styles: dict[str, _Style], notes: Sequence[str], width: float
 ) -> int:
     """Add the legend below the panels, with the ``notes`` as its title; return its lines."""
     from matplotlib.lines import Line2D
@@ -354,7 +354,7 @@ def _add_legend(
     return label_lines + len(title.splitlines()) + 1
 
 
-def _count_label_lines(axes: "Axes") -> float:
+def _count_label_lines(axes: Axes) -> float:
     """Return the height of a panel's title and of the labels of its liars, in lines."""
     ticks = axes.get_xticklabels()
     if ticks[0].get_rotation():
@@ -394,7 +394,7 @@ def _wrap_until(text: str, widths: range, fits: Callable[[str], bool]) -> str:
     return next(filter(fits, (fill(text, width, break_on_hyphens=False) for width in widths)), text)
 
 
-def rendered(figure: "Figure", ending: str) -> bytes:
+def rendered(figure: Figure, ending: str) -> bytes:
     """Return a figure as a file with one of the endings :data:`FIGURES`, without a date."""
     metadata: dict[str, dict[str, str | None]] = {
         ".pdf": {"CreationDate": None},

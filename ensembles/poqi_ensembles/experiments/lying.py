@@ -60,7 +60,7 @@ class DrawnLies(NamedTuple):
 
     folder: Path
 
-    def file_of(self, setting: "RunSetting") -> Path:
+    def file_of(self, setting: RunSetting) -> Path:
         """Return the file with the lies of one run."""
         return (
             self.folder / f"{sha256(repr((setting.liars, setting.seed)).encode()).hexdigest()}.npy"
@@ -119,7 +119,7 @@ class Conspiracy:
         self._seed = setting.seed
         self._who = f"the attack {setting.attacker.title}"
 
-    def list_further_tries(self, method: AnyMethod, right: Integers) -> Iterator["Conspiracy"]:
+    def list_further_tries(self, method: AnyMethod, right: Integers) -> Iterator[Conspiracy]:
         """Yield liars who tip close votes, if these may do more harm than the adaptive ones have.
 
         ``right`` is from the run of these against ``method``: the nodes that get a sample right.
@@ -230,7 +230,7 @@ class Conspiracy:
     def _record_in_protocol(self, attack: Attack, lies: Floats) -> None:
         """Fill in the lies of an attack on rewards.  Baselines have none, so the paper's count."""
 
-        def record(here: "slice[int, int, None]", sent: Floats) -> None:
+        def record(here: slice[int, int, None], sent: Floats) -> None:
             lies[:, :, here] = sent
 
         config = Rules(faults=self._ensemble.faults, profile="paper").config(self._outputs.nodes)

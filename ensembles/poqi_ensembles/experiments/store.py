@@ -76,7 +76,7 @@ class RunStore:
             if fields["costs"] is not None:
                 fields["costs"] = Costs(*([*map(tuple, one)] for one in fields["costs"]))
             return Measurement(right, *(fields[name] for name in Measurement._fields[1:]))
-        except (OSError, ValueError, TypeError, KeyError, zlib.error):
+        except OSError, ValueError, TypeError, KeyError, zlib.error:
             return None
 
     def save(self, method: AnyMethod, setting: RunSetting, measurement: Measurement) -> None:

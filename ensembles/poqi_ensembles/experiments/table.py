@@ -59,7 +59,7 @@ def _format_block(
     width = max(len(title) for title in ["method", *titles] if len(title) <= max(room, 6))
 
     def format_line(title: str, cells: Sequence[str]) -> str:
-        return (title.ljust(width) + "".join(map(str.rjust, cells, widths))).rstrip()
+        return (title.ljust(width) + "".join(map(str.rjust, cells, widths, strict=False))).rstrip()
 
     lines = [format_line("method", head), "-" * (width + sum(widths))]
     for number, (heading, places) in enumerate(_group(rows)):

@@ -95,7 +95,7 @@ def _can_store(dtype: np.dtype[np.int64 | np.bool_], value: object) -> bool:
     given = np.asarray(value, np.object_)
     try:
         return bool((given.astype(dtype) == given).all())
-    except (TypeError, ValueError, OverflowError):
+    except TypeError, ValueError, OverflowError:
         return False
 
 

@@ -79,7 +79,7 @@ class Cohesion(NamedTuple):
     equal_across: int
 
     @classmethod
-    def of(cls, tally: VoteTally, bloc: Voters) -> "Cohesion":
+    def of(cls, tally: VoteTally, bloc: Voters) -> Cohesion:
         """Count the pairs."""
         inside = bloc[tally.votes.model]
         alike = np.bincount(tally.candidate_of_vote[inside], minlength=len(tally.count))

@@ -217,7 +217,7 @@ class _Comparison(NamedTuple):
     is_firm: NDArray[np.bool_]
     is_unanimous: NDArray[np.bool_]
 
-    def part(self, chosen: "slice[int, int, None] | NDArray[np.bool_]") -> "_Comparison":
+    def part(self, chosen: slice[int, int, None] | NDArray[np.bool_]) -> _Comparison:
         # Indexing with positions is faster than with a mask.
         kept = chosen if isinstance(chosen, slice) else np.flatnonzero(chosen)
         return _Comparison(
@@ -245,7 +245,7 @@ class _Counts(NamedTuple):
     pairs: Integers
 
     @classmethod
-    def of(cls, votes: _Comparison, classes: int) -> "_Counts":
+    def of(cls, votes: _Comparison, classes: int) -> _Counts:
         mistakes = votes.part(votes.own != votes.others)
         asked, wrong, given = (
             np.bincount(labels, minlength=classes)

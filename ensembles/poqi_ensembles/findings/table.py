@@ -382,7 +382,7 @@ def apart_from(own: Iterable[str], names: Sequence[str], meaning: str) -> list[s
 
 def make_frame(
     package: str, samples: Sequence[Hashable], columns: Mapping[str, Sequence[object]]
-) -> "DataFrame":
+) -> DataFrame:
     """Create a data frame with one row per sample.
 
     ``package`` is ``pandas`` or ``polars``.  If ``samples`` is empty, the rows are numbered.

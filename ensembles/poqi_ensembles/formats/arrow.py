@@ -35,9 +35,9 @@ class _Source(NamedTuple):
     ``parts(name, 50)`` yields the first 50 cells of the column ``name``, in batches.
     """
 
-    schema: "Schema"
+    schema: Schema
     rows: int
-    parts: Callable[[str, int], Iterator["Array"]]
+    parts: Callable[[str, int], Iterator[Array]]
 
 
 def _of_parquet(path: Path) -> _Source:
@@ -46,7 +46,7 @@ def _of_parquet(path: Path) -> _Source:
     # By default pyarrow reads a row group at once, which can be the whole file.
     file = ParquetFile(path, pre_buffer=False, buffer_size=1 << 16)
 
-    def parts(name: str, rows: int) -> Iterator["Array"]:
+    def parts(name: str, rows: int) -> Iterator[Array]:
         for batch in file.iter_batches(min(rows, _ROWS), columns=[name]):
             yield batch[name][:rows]
             rows -= len(batch)
@@ -69,7 +69,7 @@ def _of_arrow(path: Path) -> _Source:
             table = ipc.open_stream(memory_map(str(path))).read_all()
     table.validate(full=True)  # Without this check a damaged file can crash the process.
 
-    def parts(name: str, rows: int) -> Iterator["Array"]:
+    def parts(name: str, rows: int) -> Iterator[Array]:
         for batch in table.select([name]).slice(0, rows).to_batches(_ROWS):
             yield batch[name]
 
@@ -118,7 +118,7 @@ def read_arrow(path: Path, options: TableOptions, progress: FileProgress) -> Ite
         )
 
 
-def _objects(parts: Iterable["Array"]) -> list[object]:
+def _objects(parts: Iterable[Array]) -> list[object]:
     return [cell for part in parts for cell in part.to_pylist()]
 
 
@@ -193,14 +193,14 @@ def _filled(array: AnyArray, parts: Iterable[AnyArray]) -> AnyArray:
     return array
 
 
-def _numbers(column: "Array") -> AnyArray:
+def _numbers(column: Array) -> AnyArray:
     from pyarrow import types
 
     column = column.cast("float64") if types.is_decimal(column.type) else column
     return np.asarray(column.to_numpy(zero_copy_only=False))
 
 
-def _of_classes(name: str, kind: "DataType", parts: Iterable["Array"], rows: int) -> Column:
+def _of_classes(name: str, kind: DataType, parts: Iterable[Array], rows: int) -> Column:
     """Read a column with a struct in each cell, such as ``{cat: 0.9, dog: 0.1}``."""
     array = zeros((rows, len(kind)), np.float64)
     fields = ([*map(_numbers, part.flatten())] for part in parts)
@@ -209,13 +209,13 @@ def _of_classes(name: str, kind: "DataType", parts: Iterable["Array"], rows: int
     return Column(name, cells, cast("AnyArray", labels))
 
 
-def _is_list(kind: "DataType") -> bool:
+def _is_list(kind: DataType) -> bool:
     from pyarrow import types
 
     return bool(types.is_list(kind) or types.is_large_list(kind) or types.is_fixed_size_list(kind))
 
 
-def _of_lists(column: "Array") -> AnyArray:
+def _of_lists(column: Array) -> AnyArray:
     """Convert a column of lists of the same length to an array with a row for each list."""
     from pyarrow import compute
 
@@ -225,7 +225,7 @@ def _of_lists(column: "Array") -> AnyArray:
     return cast("AnyArray", found.reshape(len(column), length))
 
 
-def _has_bytes(kind: "DataType") -> bool:
+def _has_bytes(kind: DataType) -> bool:
     from pyarrow import types
 
     if types.is_nested(kind):
@@ -233,7 +233,7 @@ def _has_bytes(kind: "DataType") -> bool:
     return str(kind).startswith(("binary", "large_binary", "fixed_size_binary"))
 
 
-def _texts(parts: Iterable["Array"]) -> Coded:
+def _texts(parts: Iterable[Array]) -> Coded:
     """Read cells as text."""
     from pyarrow import chunked_array, types
 

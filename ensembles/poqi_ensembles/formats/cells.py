@@ -139,7 +139,7 @@ def to_numbers(column: AnyArray) -> NDArray[np.float64] | None:
         return np.array(
             to_numbers_quickly(cells) or [to_number(cell) for cell in cells], dtype=np.float64
         )
-    except (TypeError, ValueError):
+    except TypeError, ValueError:
         return None
 
 

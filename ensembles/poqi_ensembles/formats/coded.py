@@ -54,7 +54,7 @@ class Coded(NamedTuple):
     codes: Indices
 
     @classmethod
-    def of(cls, cells: AnyArray | Iterable[Hashable]) -> "Coded":
+    def of(cls, cells: AnyArray | Iterable[Hashable]) -> Coded:
         """Encode cells, with the values in the order of their first appearance.
 
         Raises:
@@ -75,12 +75,12 @@ class Coded(NamedTuple):
         return cls([*known], codes.reshape(cells.shape) if isinstance(cells, np.ndarray) else codes)
 
     @classmethod
-    def constant(cls, value: Hashable, rows: int) -> "Coded":
+    def constant(cls, value: Hashable, rows: int) -> Coded:
         """Encode a column that has the same value in every row."""
         return cls([value], np.zeros(rows, np.int64))
 
     @classmethod
-    def joined(cls, parts: Sequence["Coded"]) -> "Coded":
+    def joined(cls, parts: Sequence[Coded]) -> Coded:
         """Concatenate columns."""
         if len(parts) == 1:
             return parts[0]
@@ -92,7 +92,7 @@ class Coded(NamedTuple):
         return values.take(codes)
 
     @classmethod
-    def together(cls, parts: Sequence["Coded"]) -> "Coded":
+    def together(cls, parts: Sequence[Coded]) -> Coded:
         """Combine columns row by row, to names such as ``anna, 2`` for a patient and a visit."""
         found = parts[0]
         for part in parts[1:]:
@@ -112,11 +112,11 @@ class Coded(NamedTuple):
             return [*np.unique(self.codes).tolist()]
         return [*np.flatnonzero(np.bincount(self.codes.ravel())).tolist()]
 
-    def take(self, rows: "Indices | slice[int | None, int | None, int | None]") -> "Coded":
+    def take(self, rows: Indices | slice[int | None, int | None, int | None]) -> Coded:
         """Select rows."""
         return Coded(self.values, self.codes[rows])
 
-    def mapped(self, convert: Callable[[Hashable], Hashable]) -> "Coded":
+    def mapped(self, convert: Callable[[Hashable], Hashable]) -> Coded:
         """Convert each value, and merge those that become equal."""
         return Coded.of(map(convert, self.values)).take(self.codes)
 

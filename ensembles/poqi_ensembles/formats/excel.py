@@ -98,7 +98,7 @@ def _texts(row: Sequence[object]) -> list[str]:
     ]
 
 
-def _refuse_uncomputed_formulas(path: Path, sheet: "CalamineSheet") -> None:
+def _refuse_uncomputed_formulas(path: Path, sheet: CalamineSheet) -> None:
     """Check that no score is a formula whose result was never computed.
 
     Excel saves each formula with its result.  Libraries such as openpyxl and XlsxWriter do not

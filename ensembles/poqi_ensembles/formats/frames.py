@@ -36,10 +36,10 @@ class LabelledArray(Protocol):
     dims: tuple[Hashable, ...]
     coords: Mapping[Hashable, object]
 
-    def transpose(self, *dims: Hashable) -> "LabelledArray":
+    def transpose(self, *dims: Hashable) -> LabelledArray:
         """Return the array with its axes in another order."""
 
-    def __iter__(self) -> Iterator["LabelledArray"]: ...
+    def __iter__(self) -> Iterator[LabelledArray]: ...
 
 
 def is_labelled(given: object) -> TypeGuard[LabelledArray]:

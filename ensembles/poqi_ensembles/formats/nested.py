@@ -379,7 +379,7 @@ def _labelled_scores(cell: object) -> list[tuple[Hashable, float]]:
         if all(map(is_scalar, cell.values())):
             return _pairs_of_scalars(cell)
         return _pairs_of_lists(cell)
-    except (TypeError, ValueError, OverflowError):
+    except TypeError, ValueError, OverflowError:
         return []
 
 

@@ -94,7 +94,7 @@ class Column:
                 return self.coded
         return self.coded.mapped(text_of)
 
-    def some(self, rows: "NDArray[np.int64] | slice[int | None, int | None, int | None]") -> Coded:
+    def some(self, rows: NDArray[np.int64] | slice[int | None, int | None, int | None]) -> Coded:
         """Return the cells of some rows, without encoding the others, which can be millions."""
         if isinstance(self.held, Coded) or self.odd:
             return self.coded.take(rows)

@@ -42,7 +42,7 @@ class _Line(NamedTuple):
     is_caption: bool
     is_prose: bool
 
-    def yields_to(self, lower: "_Line", *, is_no_sample: bool) -> bool:
+    def yields_to(self, lower: _Line, *, is_no_sample: bool) -> bool:
         """Return whether a lower row is the likelier header; it can also have a rare class."""
         if self.is_caption:
             return True

@@ -91,7 +91,7 @@ def load_safely(path: Path, stand_ins: Mapping[str, object], *, mapped: bool = F
     with _allowing(stand_ins):
         try:
             return torch.load(path, map_location="cpu", weights_only=True, mmap=mapped)
-        except (MemoryError, FileNotFoundError, IsADirectoryError, PermissionError):
+        except MemoryError, FileNotFoundError, IsADirectoryError, PermissionError:
             raise
         except Exception as error:  # Its message would advise to run the code.
             if isinstance(error, RuntimeError) and "allocate memory" in str(error):
@@ -130,7 +130,7 @@ def _can_be_mapped(path: Path) -> bool:
 class _Tensor(UnpickledArray):
     """A tensor among the objects of a file."""
 
-    def __init__(self, tensor: "torch.Tensor") -> None:
+    def __init__(self, tensor: torch.Tensor) -> None:
         self._tensor = tensor
 
     @property

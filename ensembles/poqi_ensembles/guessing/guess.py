@@ -130,7 +130,7 @@ def _first_answers(reading: LoadedAnswers, count: int) -> Iterator[tuple[str, li
 
 
 def _named(
-    reading: LoadedAnswers, label: "np.int64 | np.ndarray[tuple[int, ...], np.dtype[np.int64]]"
+    reading: LoadedAnswers, label: np.int64 | np.ndarray[tuple[int, ...], np.dtype[np.int64]]
 ) -> str:
     """Write one answer: a class, some tags, or the size of a mask."""
     classes: Sequence[Hashable] = reading.answers.classes

@@ -67,7 +67,7 @@ class TableLayout(NamedTuple):
         scores: Sequence[Rows],
         facts: Iterable[str] = (),
         hints: int = 0,
-    ) -> "TableLayout":
+    ) -> TableLayout:
         """Create a layout from some rows of each model's scores."""
         outcome = b"|".join(argmax_of(rows).tobytes() for rows in scores)
         return cls(what, (schema,), outcome, frozenset(facts), hints, width=scores[0].shape[1])

@@ -112,7 +112,7 @@ class _Grid(NamedTuple):
     width: int
 
     @classmethod
-    def of(cls, keys: Mapping[str, Coded], label: str, samples: tuple[str, ...]) -> "_Grid | None":
+    def of(cls, keys: Mapping[str, Coded], label: str, samples: tuple[str, ...]) -> _Grid | None:
         """Find the sample and the class of each row.
 
         Args:

@@ -59,7 +59,11 @@ def other_keys(found: Found, samples: int) -> Iterator[Doubt]:
                 most(pair.is_better for ends, pair in moved.items() if one in ends)
                 for one in range(len(models))
             )
-            if is_better and (paths or is_unsure) and not any(map(is_sorted_by, models, cells)):
+            if (
+                is_better
+                and (paths or is_unsure)
+                and not any(map(is_sorted_by, models, cells, strict=False))
+            ):
                 doubt = f"the models agree far better if {name} names the samples, and not {chosen}"
                 yield Doubt(doubt, rivals)
         elif may_split and any(pair.rows for pair in moved.values()):

@@ -456,8 +456,8 @@ def _often_agrees(cells: Sequence[str], said: list[set[str]]) -> bool:
 
     A model with many answers of its own still does so.  The next row stands in for chance.
     """
-    in_own_row = sum(map(set.__contains__, said, cells))
-    in_next_row = sum(map(set.__contains__, said[1:] + said[:1], cells))
+    in_own_row = sum(map(set.__contains__, said, cells, strict=False))
+    in_next_row = sum(map(set.__contains__, said[1:] + said[:1], cells, strict=False))
     return 4 * (in_own_row - in_next_row) >= len(said)
 
 

@@ -35,7 +35,7 @@ class TruthComparison(NamedTuple, Generic[_Result]):
     paragraphs: Sequence[str] = ()
 
 
-def true_like(agreed: "AnyArray | NDArray[np.int64]", truth: object) -> NDArray[np.float64]:
+def true_like(agreed: AnyArray | NDArray[np.int64], truth: object) -> NDArray[np.float64]:
     """Return the true answers as numbers.
 
     Raises:

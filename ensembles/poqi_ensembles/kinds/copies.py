@@ -202,7 +202,7 @@ class _Votes:
         return self._is_hard[task]
 
     def _differing(
-        self, one: int, other: int, samples: "slice[None, None, int | None]" = _ALL
+        self, one: int, other: int, samples: slice[None, None, int | None] = _ALL
     ) -> NDArray[np.bool_]:
         """Return for each of ``samples`` whether both voters answer, and differently."""
         differ = (self._votes[one, samples] != self._votes[other, samples]).any(axis=1)

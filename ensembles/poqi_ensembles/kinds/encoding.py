@@ -103,7 +103,7 @@ def stacked(job: Encoding, labels: Mapping[str, Indices]) -> Indices | SparseVot
     return votes
 
 
-def _where(is_kept: NDArray[np.bool_]) -> "NDArray[np.bool_] | slice[None, None, None]":
+def _where(is_kept: NDArray[np.bool_]) -> NDArray[np.bool_] | slice[None, None, None]:
     """Return an index that selects as the mask ``is_kept`` does, without a copy if it keeps all."""
     return slice(None) if is_kept.all() else is_kept
 

@@ -175,7 +175,7 @@ class LoadedAnswers:
         """How the user's true labels have met the samples; None without any."""
         return self.truth.match if self.truth else None
 
-    def with_label_match(self, match: LabelMatch | None) -> "LoadedAnswers":
+    def with_label_match(self, match: LabelMatch | None) -> LoadedAnswers:
         """Return these answers with another account of their true labels."""
         return replace(self, truth=self.truth and self.truth._replace(match=match))
 
@@ -234,12 +234,12 @@ class LoadedAnswers:
             return set()
         return {self.names[node] for node in nodes}
 
-    def with_warning(self, warning: str) -> "LoadedAnswers":
+    def with_warning(self, warning: str) -> LoadedAnswers:
         """Return these answers with one more warning."""
         warnings = (*self.answers.warnings, warning)
         return replace(self, answers=self.answers._replace(warnings=warnings))
 
-    def of_samples(self, kept: NDArray[np.int64]) -> "LoadedAnswers":
+    def of_samples(self, kept: NDArray[np.int64]) -> LoadedAnswers:
         """Return the votes, scores and true labels of the samples at the positions ``kept``."""
         answers, truth = self.answers, self.truth
         votes, scores = answers.votes, answers.scores
@@ -270,7 +270,7 @@ class LoadedAnswers:
         unused = self.unused_names and tuple(self.unused_names[sample] for sample in kept.tolist())
         return replace(self, answers=answers, truth=truth, unused_names=unused)
 
-    def labelled(self) -> "LoadedAnswers":
+    def labelled(self) -> LoadedAnswers:
         """Leave out the samples whose true label is unknown, with a warning."""
         if self.truth is None or not self.has_classes:
             return self

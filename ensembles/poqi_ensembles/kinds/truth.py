@@ -113,7 +113,7 @@ class TrueLabels(NamedTuple):
         by_alphabet = f"the true labels, in alphabetical order, are the classes 0 to {classes - 1}"
         return by_alphabet if self.meaning == _BY_ALPHABET else ""
 
-    def first(self, samples: int) -> "TrueLabels":
+    def first(self, samples: int) -> TrueLabels:
         """Return the labels of the first ``samples`` samples."""
         has_row = None if self.has_row is None else self.has_row[:samples]
         matched = samples if has_row is None else int(np.count_nonzero(has_row))
@@ -167,7 +167,7 @@ class TruthSearch(NamedTuple):
     files: GivenFiles
     request: ReadRequest
     schema: Schema
-    find: "TruthFinder | None"
+    find: TruthFinder | None
     models: Sequence[ModelAnswers]
     axis: SampleAxis
     total: int
@@ -221,7 +221,7 @@ class Known(NamedTuple):
     one_hot_column: str = _AS_SCORES
 
     @classmethod
-    def of(cls, answers: NodeAnswers, count: int, ordered: bool, *, are_votes: bool) -> "Known":
+    def of(cls, answers: NodeAnswers, count: int, ordered: bool, *, are_votes: bool) -> Known:
         """Take some of the answers."""
         votes, compared = answers.votes, compared_samples(answers.votes.shape[1])
         if isinstance(votes, SparseVotes):  # One vote for each sample stands for all.
@@ -707,7 +707,7 @@ def _may_hold_labels(one: Column, named: str | None) -> bool:
     return role_by_name(one.name) is not ColumnRole.PREDICTION or one.name == "answer"
 
 
-def are_one_hot(cells: "AnyArray | NDArray[np.bool_]") -> bool:
+def are_one_hot(cells: AnyArray | NDArray[np.bool_]) -> bool:
     """Return whether each row has a single 1, and otherwise zeros."""
     return bool(np.isin(cells, (0, 1)).all() and (cells.sum(axis=-1) == 1).all())
 

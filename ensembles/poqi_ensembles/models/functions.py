@@ -152,7 +152,7 @@ class FreshImport:
         """Files in which the names of other files have been looked for."""
         self.reads = Reads()
 
-    def __enter__(self) -> "FreshImport":
+    def __enter__(self) -> FreshImport:
         self._before = {**sys.modules}
         for name in self._modules:
             sys.modules.pop(name, None)

@@ -119,7 +119,7 @@ def naming_model(model: str) -> Iterator[None]:
     name = without_passwords(model)
     try:
         yield
-    except (ModelLoadError, MemoryError):
+    except ModelLoadError, MemoryError:
         raise
     except (Exception, SystemExit) as error:  # A model is any code, and can raise anything.
         package = (error.name or "") if isinstance(error, ModuleNotFoundError) else ""

@@ -107,7 +107,7 @@ class GivenRows(NamedTuple):
     """All inputs of an estimator; see :class:`.InputSet`.  ``value`` gives one by its position."""
 
     given: object
-    frame: "InputFrame | None"
+    frame: InputFrame | None
     fields: Sequence[str] | None
     value: Callable[[int], object]
 
@@ -192,7 +192,7 @@ class Replies(list[str | None]):
         self.authors = authors
         note_replies(self.failures.values(), authors)
 
-    def among(self, classes: Sequence[str]) -> "Replies":
+    def among(self, classes: Sequence[str]) -> Replies:
         """Return the class that each reply names; None if it names none or several."""
         named = (match_option(text, classes) if text else None for text in self)
         return Replies(named, self.errors, self.version, self.authors)

@@ -126,7 +126,7 @@ def digest_of_hidden(model: str) -> str:
     return "" if real == digest_of_request(without_passwords(model)) else real
 
 
-def address_of(model: str) -> "ModelAddress":
+def address_of(model: str) -> ModelAddress:
     """Return the address in the name of any model."""
     return ModelAddress.of_chat(model)[1] if form_of(model) == "chat" else ModelAddress.of(model)
 
@@ -136,7 +136,7 @@ def alias_of(model: str) -> str:
     return address_of(model).options.get("alias", "")
 
 
-def chat_route(address: "ModelAddress") -> str:
+def chat_route(address: ModelAddress) -> str:
     """Complete the address of a chat API, of which the user can give only the first part."""
     base = address.place if urlsplit(address.place).path else f"{address.place}/v1"
     return base.removesuffix(_CHAT_ROUTE) + _CHAT_ROUTE

@@ -368,7 +368,7 @@ def _as_markdown(table: _Table) -> str:
     head, *rows = ([escape_markdown(printable(cell)) for cell in row] for row in table.rows)
     widths = [max(3, *map(len, column)) for column in zip(head, *rows, strict=True)]
     lines = [
-        f"| {' | '.join(map(str.ljust, cells, widths))} |"
+        f"| {' | '.join(map(str.ljust, cells, widths, strict=False))} |"
         for cells in (head, ["-" * width for width in widths], *rows)
     ]
     return "\n".join([f"**{table.title}**", "", *lines])

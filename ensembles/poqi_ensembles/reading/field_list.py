@@ -95,7 +95,7 @@ def _of_columns(columns: Iterable[Column]) -> Iterator[_Field]:
         if len(column.shape) == 1:
             yield column.name, column.texts.values
         elif column.labels is not None:
-            yield column.name, map(_labelled_scores, column.labels, column.cells)
+            yield column.name, map(_labelled_scores, column.labels, column.cells, strict=False)
         elif column.name:
             yield (
                 column.name,

@@ -126,7 +126,7 @@ class GivenFiles:
                 for table in tables
             ]
 
-    def copy(self) -> "GivenFiles":
+    def copy(self) -> GivenFiles:
         """Return a copy in which files can fail or be left out, without a change to this one."""
         return replace(
             self, failed={**self.failed}, left_out=[*self.left_out], warnings=[*self.warnings]

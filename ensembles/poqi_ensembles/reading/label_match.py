@@ -79,7 +79,7 @@ class LabelMatch(NamedTuple):
     unit: str = "sample"
 
     @classmethod
-    def of_images(cls, path: Path, matched: int, images: int) -> "LabelMatch":
+    def of_images(cls, path: Path, matched: int, images: int) -> LabelMatch:
         """Return the match of true masks or boxes, which ``matched`` of so many images have."""
         match = cls(LabelSource.FILE, str(path), (), MatchedBy.IMAGE, unit="image")
         return match._replace(matched=matched, samples=images)

@@ -183,13 +183,13 @@ class Schema(NamedTuple):
             is_usual_name=partial(is_usual_name, given=(self.truth, *self.sample)),
         )
 
-    def with_values(self, role: str, paths: Paths) -> "Schema":
+    def with_values(self, role: str, paths: Paths) -> Schema:
         """Return this schema with paths for ``role``, one of :data:`ROLES`."""
         return Schema._make(
             paths if key == role else one for key, one in zip(self._fields, self, strict=True)
         )
 
-    def over(self, other: "Schema") -> "Schema":
+    def over(self, other: Schema) -> Schema:
         """Return this schema, with the keys that it lacks taken from ``other``."""
         return Schema._make(
             theirs if ours in (None, ()) else ours for ours, theirs in zip(self, other, strict=True)

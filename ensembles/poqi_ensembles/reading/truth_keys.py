@@ -43,12 +43,12 @@ class TruthKeys(NamedTuple):
     is_shared: bool = False
 
     @classmethod
-    def of_dict(cls, keys: Iterable[Hashable]) -> "TruthKeys":
+    def of_dict(cls, keys: Iterable[Hashable]) -> TruthKeys:
         """Take the keys of a dict."""
         return cls(tuple(map(_spell_name, keys)), is_index=False)
 
     @classmethod
-    def of_index(cls, index: Iterable[Hashable], *, is_shared: bool) -> "TruthKeys | None":
+    def of_index(cls, index: Iterable[Hashable], *, is_shared: bool) -> TruthKeys | None:
         """Take the index of a Series; return None if it has texts that only count the rows."""
         texts, name = tuple(map(_spell_name, index)), cleaned(text_of(getattr(index, "name", None)))
         are_numbers = all(issubclass(kind, Real) for kind in {*map(type, index)})

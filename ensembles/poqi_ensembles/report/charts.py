@@ -143,7 +143,7 @@ def figure_table(
             tag(
                 "tr.detail" if name.startswith("  ") else "tr",
                 tag("th", shortened(name, 120), scope="row"),
-                *map(cell, shares, formats),
+                *map(cell, shares, formats, strict=False),
             )
             for name, shares in rows
         ),

@@ -104,7 +104,7 @@ class Report(NamedTuple):
             lies = lies._replace(sentence=f"{lies.sentence} Warning: {caveat}.", is_alarming=True)
         return self.agreement, self.suspicion, lies
 
-    def with_analysis(self, lies: ShortAnswer, *sections: Markup) -> "Report":
+    def with_analysis(self, lies: ShortAnswer, *sections: Markup) -> Report:
         """Return the report with a closer analysis of lies, whose ``sections`` come first."""
         return self._replace(lies=lies, sections=(*sections, *self.sections))
 
@@ -142,7 +142,7 @@ class Report(NamedTuple):
             tag("header", tag("h1", self.title), tag("p.faint", " · ".join(self.facts))),
             *(_about_run(self.run) if self.run else []),
             *([_alert(*self.alert)] if self.alert else []),
-            tag("div.answers", *map(_short_answer, _QUESTIONS, answers)),
+            tag("div.answers", *map(_short_answer, _QUESTIONS, answers, strict=False)),
             tag("div.sections", *self.sections),
             tag("footer", *(tag("p", note) for note in notes), tag("p", *_maker())),
         )
@@ -187,7 +187,7 @@ def _about_run(run: RunReport) -> list[Markup]:
         "guarantee and the most disputed samples count the votes that the nodes had."
     )
     return [
-        tag("div.answers", *map(_short_answer, _SETTINGS, run.settings)),
+        tag("div.answers", *map(_short_answer, _SETTINGS, run.settings, strict=False)),
         *([tag("div.sections", *run.sections)] if run.sections else []),
         tag("div.part", tag("h2", "The models"), tag("p.faint", caption)),
     ]

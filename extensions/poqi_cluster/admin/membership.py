@@ -378,5 +378,5 @@ def _proposed_before(file: Path) -> MemberChange | None:
     """Read the pending change that awaits other operators' approval; None if there is none."""
     try:
         return read_change(file.read_bytes())
-    except (OSError, ClusterError):
+    except OSError, ClusterError:
         return None

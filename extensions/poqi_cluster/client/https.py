@@ -91,7 +91,7 @@ class NodeRequests:
         at_once: bool = False,
         enough: float = math.inf,
         seconds: float = math.inf,
-    ) -> Generator[tuple[int, Document | ClusterError], None, None]:
+    ) -> Generator[tuple[int, Document | ClusterError]]:
         """Send a request to several nodes, and yield their answers as they arrive.
 
         Args:
@@ -166,12 +166,12 @@ class NodeRequests:
             for connection, _ in running.values():
                 _interrupt(connection)
 
-    def _keep(self, node: int, connection: "_Connection") -> None:
+    def _keep(self, node: int, connection: _Connection) -> None:
         """Keep a connection for the next request, unless another thread has left one meanwhile."""
         if self._connections.setdefault(node, connection) is not connection:
             connection.close()
 
-    def _new_connection(self, address: str) -> "_Connection":
+    def _new_connection(self, address: str) -> _Connection:
         return _Connection(address, self._seconds, self._context)
 
 
@@ -230,7 +230,7 @@ def _response(
     try:
         try:
             response = send()
-        except (ConnectionError, ssl.SSLEOFError):  # Perhaps the node was restarted meanwhile.
+        except ConnectionError, ssl.SSLEOFError:  # Perhaps the node was restarted meanwhile.
             if is_new:
                 raise
             connection.close()

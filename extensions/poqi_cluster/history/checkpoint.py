@@ -99,7 +99,7 @@ class SignedHead(NamedTuple):
     signatures: Mapping[tuple[str, bytes], bytes]
 
     @classmethod
-    def of(cls, text: str) -> "SignedHead":
+    def of(cls, text: str) -> SignedHead:
         """Read a checkpoint, without verifying it.
 
         Raises:
@@ -123,7 +123,7 @@ class SignedHead(NamedTuple):
         head: Head[bytes],
         signatures: Mapping[bytes, bytes],
         cosignatures: Mapping[bytes, bytes],
-    ) -> "SignedHead":
+    ) -> SignedHead:
         """Return a head with both kinds of signatures, each under the public key that made it."""
         origin = head.origin
         lines = {(origin, _key_id(origin, key)): signed for key, signed in signatures.items()}

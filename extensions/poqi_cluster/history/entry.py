@@ -124,7 +124,7 @@ class EpochKeys(NamedTuple):
     config: Config
 
     @classmethod
-    def of(cls, cluster: ClusterDescription) -> "EpochKeys":
+    def of(cls, cluster: ClusterDescription) -> EpochKeys:
         """Return the keys of the epoch of ``cluster``."""
         keys = tuple(member.key for member in cluster.members)
         return cls(cluster.epoch, cluster.identity, keys, cluster.config)

@@ -68,7 +68,7 @@ class Tree(NamedTuple, Generic[Hash]):
     size: int = 0
     peaks: tuple[Hash, ...] = ()
 
-    def plus(self, hashing: Hashing[Hash], subtree: Hash, width: int = 1) -> "Tree[Hash]":
+    def plus(self, hashing: Hashing[Hash], subtree: Hash, width: int = 1) -> Tree[Hash]:
         """Return the tree with a complete subtree of ``width`` entries appended."""
         peaks, carry = self.peaks, self.size // width
         while carry & 1:

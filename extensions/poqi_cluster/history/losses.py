@@ -40,10 +40,10 @@ class _Moment(NamedTuple):
     time: float
 
     @classmethod
-    def now(cls) -> "_Moment":
+    def now(cls) -> _Moment:
         return cls(1 << 62, time())
 
-    def at_most(self, other: "_Moment") -> "_Moment":
+    def at_most(self, other: _Moment) -> _Moment:
         return _Moment(min(self.size, other.size), min(self.time, other.time))
 
 

@@ -38,7 +38,7 @@ class Retention(NamedTuple):
     gigabytes: float = HISTORY_GIGABYTES
 
     @classmethod
-    def of(cls, folder: NodeFolder) -> "Retention":
+    def of(cls, folder: NodeFolder) -> Retention:
         """Return the limits of a node's cluster, and the node's own where the cluster has none."""
         days, gigabytes = folder.cluster.history_limits
         return cls(

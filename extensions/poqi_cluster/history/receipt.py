@@ -34,7 +34,7 @@ class Receipt(NamedTuple):
     checkpoint: SignedHead
 
     @classmethod
-    def of(cls, text: str) -> "Receipt":
+    def of(cls, text: str) -> Receipt:
         """Read a receipt, without verifying it.
 
         Raises:

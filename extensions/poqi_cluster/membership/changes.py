@@ -56,12 +56,12 @@ class MemberChange(Struct, frozen=True):
     approvals: dict[int, bytes] = field(default_factory=dict)
     format: int = FORMAT
 
-    def approved(self, before: ClusterDescription, node: int, key: bytes) -> "MemberChange":
+    def approved(self, before: ClusterDescription, node: int, key: bytes) -> MemberChange:
         """Return a copy with the approval of a node, signed with the node's private ``key``."""
         signature = SigningKey(key).sign(_approval(before, self.cluster)).signature
         return structs.replace(self, approvals={**self.approvals, node: signature})
 
-    def with_approvals_of(self, other: "MemberChange | None") -> "MemberChange":
+    def with_approvals_of(self, other: MemberChange | None) -> MemberChange:
         """Return a copy with the approvals of ``other`` added, if it is the same proposal."""
         if other is None or bytes(other.cluster) != bytes(self.cluster):
             return self

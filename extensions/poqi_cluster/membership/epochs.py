@@ -135,7 +135,7 @@ class Epochs(Struct, frozen=True):
     links: tuple[EpochLink, ...] = ()
     format: int = FORMAT
     start: StateFrame | None = None
-    earlier: "Epochs | None" = None
+    earlier: Epochs | None = None
     last_head: str = ""
 
     def since(self, epoch: int) -> tuple[EpochLink, ...]:
@@ -152,7 +152,7 @@ class Epochs(Struct, frozen=True):
         earlier = {} if self.earlier is None else self.earlier.clusters()
         return earlier | {cluster.epoch: cluster for cluster in known}
 
-    def with_links(self, links: Sequence[EpochLink]) -> "Epochs":
+    def with_links(self, links: Sequence[EpochLink]) -> Epochs:
         """Return a copy with ``links`` as its proofs, keeping only the latest 500."""
         whole = structs.replace(self, links=tuple(links))
         if len(links) <= _MOST_CHANGES:

@@ -51,7 +51,7 @@ class NewNode(NamedTuple):
     file: NodeFile
     tls: str
 
-    def with_settings(self, **settings: object) -> "NewNode":
+    def with_settings(self, **settings: object) -> NewNode:
         """Return a copy with other values for some fields of its ``file``."""
         return self._replace(file=structs.replace(self.file, **settings))
 
@@ -125,7 +125,7 @@ def read_new_node(folder: Path) -> NewNode | None:
         file, tls = read_node_file(folder), (folder / TLS_FILE).read_text("utf-8")
         certificate = "".join(tls.partition(_END)[:2]) + "\n"
         return NewNode(Member(file.address, file.http, file.public, certificate), file, tls)
-    except (ClusterError, OSError, ValueError):
+    except ClusterError, OSError, ValueError:
         return None
 
 

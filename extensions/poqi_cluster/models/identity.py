@@ -26,7 +26,7 @@ class DeclaredModel(NamedTuple):
     digest: str = ""
 
     @classmethod
-    def of(cls, model: str, digest: str | None = None) -> "DeclaredModel":
+    def of(cls, model: str, digest: str | None = None) -> DeclaredModel:
         """Identify a model, given as in ``node.toml``; by default with its file as it is now.
 
         A password in an address is left out.

@@ -62,7 +62,7 @@ def _become_ordinary(group: int) -> None:
 
 
 def _serve(
-    connection: "Connection[_Reply, Argument]", load: Loader[Argument, Returned], group: int
+    connection: Connection[_Reply, Argument], load: Loader[Argument, Returned], group: int
 ) -> None:
     """Load the function, call it for each argument that arrives, and send back what it returns.
 
@@ -209,7 +209,7 @@ class FunctionProcess(Generic[Argument, Returned]):
         """Send ``arguments`` and await the reply in a thread, since both steps can block."""
         try:
             told = await asyncio.to_thread(self._exchange, seconds, *arguments)
-        except (EOFError, OSError):
+        except EOFError, OSError:
             self.stop()
             raise ProcessEndedError(f"the process of {self._name} died") from None
         if told is None:

@@ -229,7 +229,7 @@ class ModelQueue:
             self.wake()
             self._answered()
 
-    def note_earlier(self, before: "ModelQueue") -> None:
+    def note_earlier(self, before: ModelQueue) -> None:
         """Carry over the model and its failures from ``before``, the previous epoch's queue."""
         self.model = before.model
         self.failures, self.last_failure = before.failures, before.last_failure

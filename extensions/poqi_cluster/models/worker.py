@@ -395,7 +395,7 @@ class ModelProcess(FunctionProcess[Inputs, ModelAnswer]):
         """The model that this process or one of its copies has loaded last."""
         return DeclaredModel.of(self.name, self._latest.digest)
 
-    def replaced_by(self, model: str, cluster: ClusterDescription) -> "ModelProcess":
+    def replaced_by(self, model: str, cluster: ClusterDescription) -> ModelProcess:
         """Return a process for another ``model`` with the same timeout."""
         return ModelProcess(model, self.timeout, cluster.classes, cluster.decimals)
 

@@ -89,7 +89,7 @@ def has_signed(key: bytes, signed: bytes, signature: bytes) -> bool:
     """Return whether ``signature`` is valid for the bytes ``signed`` and the public ``key``."""
     try:
         VerifyKey(key).verify(signed, signature)
-    except (BadSignatureError, ValueError):
+    except BadSignatureError, ValueError:
         return False
     return True
 

@@ -223,7 +223,7 @@ class Incoming(_PeerConnection):
     def __init__(
         self,
         epoch: int,
-        links: set["Incoming"],
+        links: set[Incoming],
         number_of: Callable[[asyncio.BaseTransport], int | None],
         receive: Callable[[int, bytes], None],
     ) -> None:

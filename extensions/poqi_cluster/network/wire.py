@@ -129,7 +129,7 @@ class StateFrame(Struct, array_like=True, frozen=True, tag=6):
     rewards: tuple[str, ...]
 
     @classmethod
-    def of(cls, state: NodeState) -> "StateFrame":
+    def of(cls, state: NodeState) -> StateFrame:
         """Return the frame with the state of a node that has just finished a batch."""
         return cls(state.sample, state.view, tuple(map(str, state.rewards)))
 
@@ -143,7 +143,7 @@ class StateFrame(Struct, array_like=True, frozen=True, tag=6):
             rewards = tuple(map(Fraction, self.rewards))
             if len(rewards) == config.nodes:
                 return initial(config, node, self.view, self.sample, rewards)
-        except (ValueError, ZeroDivisionError):
+        except ValueError, ZeroDivisionError:
             pass
         raise WireError("its state is not valid")
 
@@ -381,7 +381,7 @@ class Greeting(Struct, array_like=True, frozen=True):
     epoch: int = 0
 
     @classmethod
-    def ours(cls, epoch: int) -> "Greeting":
+    def ours(cls, epoch: int) -> Greeting:
         """Return this node's greeting in the given ``epoch``."""
         return cls(FORMAT, FORMAT, __version__, epoch)
 

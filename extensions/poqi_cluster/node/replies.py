@@ -117,7 +117,7 @@ class ClientAnswers:
         self._clients[request] = waiting._replace(clients=waiting.clients + 1)
         return waiting.certificate
 
-    def take_over(self, request: bytes, before: "ClientAnswers") -> None:
+    def take_over(self, request: bytes, before: ClientAnswers) -> None:
         """Take over the clients that still wait for an answer to ``request``.
 
         ``before`` is the store that held these clients in the previous epoch.
@@ -307,7 +307,7 @@ class AfterDecision:
         self.latest = time.monotonic()
         requests.dropped = self._note_dropped
 
-    def continue_from(self, before: "AfterDecision") -> None:
+    def continue_from(self, before: AfterDecision) -> None:
         """Carry over the counters from ``before``, the previous epoch's handler."""
         self.counts, self.has_voted, self.latest = before.counts, before.has_voted, before.latest
         self.unlabelled, self.missed = before.unlabelled, before.missed

@@ -157,7 +157,7 @@ def has_own_certificate(folder: NodeFolder) -> bool:
         ends = text.index("-----", ends + 5) + 5
         own = ssl.PEM_cert_to_DER_cert(text[begins:ends])
         return own == ssl.PEM_cert_to_DER_cert(folder.member.certificate)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return False
 
 

@@ -46,12 +46,12 @@ class Proof(RacingMethod, Generic[Kind]):
                     self._prover = Prover([runs.copied() for runs in self._choices], self._budget)
                     self._pieces = self._prover.work()
                 return self._work_on(self._prover, ends)
-        except (NoProofError, ExhaustedError):
+        except NoProofError, ExhaustedError:
             self._pieces = iter(())
             self._prover = self._prover if self._has_counterexample else None
             return GaveUp()
 
-    def _work_on(self, prover: "Prover[Kind]", ends: float) -> Outcome:
+    def _work_on(self, prover: Prover[Kind], ends: float) -> Outcome:
         budget = self._budget
         violated, settled = len(budget.violated), prover.settled
         budget.work.activity = prover.activity
@@ -74,7 +74,7 @@ class Proof(RacingMethod, Generic[Kind]):
         states, transitions = found.states + prover.states, found.transitions + prover.steps
         return replace(found, states=states, transitions=transitions)
 
-    def _findings(self, prover: "Prover[Kind]") -> Findings:
+    def _findings(self, prover: Prover[Kind]) -> Findings:
         note = (
             f"what holds was proved by ruling out {counted(prover.groups, 'group')} of runs; the "
             "states and transitions are those of single processes"

@@ -69,7 +69,7 @@ class RandomWorker:
         """The memory that the worker has taken since it began."""
         return self._shared[_KIBIBYTES]
 
-    def _serve(self, sending: "Connection[DrawnRun | None, None]") -> None:
+    def _serve(self, sending: Connection[DrawnRun | None, None]) -> None:
         serve_as_worker()
         signal.signal(signal.SIGALRM, signal.SIG_DFL)  # A timer does not survive a fork.
         drawn, inherited = 0, occupied_kibibytes()
@@ -96,7 +96,7 @@ class RandomWorker:
         while self._has_answered(budget):
             try:
                 run = cast("DrawnRun | None", self._received.recv())
-            except (EOFError, OSError):
+            except EOFError, OSError:
                 break
             if run is None:
                 return

@@ -189,7 +189,11 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
 
         def predecessors(state: Vector, level: int) -> Iterator[Vector]:
             locals_ = state[:count]
-            near = (before for before in levels[level] if sum(map(ne, before, locals_)) <= 1)
+            near = (
+                before
+                for before in levels[level]
+                if sum(map(ne, before, locals_, strict=False)) <= 1
+            )
             return (it for it in near if processes.step_between(it, state) is not None)
 
         with bounded_by(None):
@@ -233,7 +237,7 @@ class FastSearch(Generic[State, Event, Message, Shown, Seen]):
 
     def liveness_search(
         self, occurs_finitely: Callable[[Event], bool], budget: Budget
-    ) -> "StateGraph[State, Event, Message, Shown, Seen]":
+    ) -> StateGraph[State, Event, Message, Shown, Seen]:
         """Return the graph of the states that this search has found.
 
         Call this only after the search has explored all states.  ``occurs_finitely`` tells whether

@@ -67,7 +67,7 @@ class KnownState:
     )
     view: View
 
-    def __init__(self, key: "_LocalKey") -> None:
+    def __init__(self, key: _LocalKey) -> None:
         self.process, self.names, self.values, self.is_frozen, self.unsent, self.is_crashed = key
         self.size = size_of_all(self.values)
         self.is_within = True
@@ -263,7 +263,7 @@ class Handlers:
         if not paths_left_out(type(one)):
             try:
                 values = self._values.of_all(attributes.values(), set())
-            except (NeedsFreezingError, UncopyableError, RecursionError):
+            except NeedsFreezingError, UncopyableError, RecursionError:
                 pass
             else:
                 return process, tuple(attributes), values, False, (), False

@@ -89,7 +89,7 @@ class Liars:
         """Return the arrival of a lie; None if no such message can exist."""
         try:
             message = self._messages.of(term.value)
-        except (UnmakeableError, TypeError):  # A set or a dictionary refuses a mutable key.
+        except UnmakeableError, TypeError:  # A set or a dictionary refuses a mutable key.
             return None
         message.origin = min(message.origin, origin)
         return self._messages.arrival(liar, message)

@@ -54,7 +54,7 @@ class DrawnRun(NamedTuple):
     effective: frozenset[str] = frozenset()
     probes: int = 0
 
-    def followed_by(self, run: "DrawnRun") -> "DrawnRun":
+    def followed_by(self, run: DrawnRun) -> DrawnRun:
         """Return ``run``, which may be of another seed, as the one after this."""
         errors = tuple(dict.fromkeys((*self.errors, *run.errors)))
         handlers, effective = self.handlers | run.handlers, self.effective | run.effective

@@ -29,7 +29,7 @@ class Value:
         size: the number of parts, at any depth.
     """
 
-    def __init__(self, kind: type, parts: "Sequence[Value]" = (), leaf: object = None) -> None:
+    def __init__(self, kind: type, parts: Sequence[Value] = (), leaf: object = None) -> None:
         self._kind = kind
         self._parts = parts
         self._is_flat = all(part.is_constant for part in parts)

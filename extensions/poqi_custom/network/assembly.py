@@ -351,4 +351,4 @@ def _differences(term: Term, other: Term) -> int:
     """Return in how many parts two terms differ; another kind counts as one."""
     if len(term.parts) != len(other.parts):
         return 1
-    return (term.head != other.head) + sum(map(_differences, term.parts, other.parts))
+    return (term.head != other.head) + sum(map(_differences, term.parts, other.parts, strict=False))

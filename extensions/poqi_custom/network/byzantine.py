@@ -369,7 +369,7 @@ def sent_at_random(
             run.run(timers, random.choice((0.0, 0.02, 0.1, 0.5)))
         except TimeoutError:  # A method that hangs would cost seconds in each run.
             run.parts += 10 * _MOST_PARTS
-        except (Exception, SystemExit):
+        except Exception, SystemExit:
             pass  # A search reports the error, with the run that leads to it.
         parts += run.parts
         known.update(map(Strict, run.sent))

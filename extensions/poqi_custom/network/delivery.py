@@ -65,7 +65,7 @@ def _parts(values: Iterable[object], met: set[int]) -> Iterator[object]:
 
 
 def _same(one: Collection[object], other: Collection[object]) -> bool:
-    return len(one) == len(other) and all(map(is_, one, other))
+    return len(one) == len(other) and all(map(is_, one, other, strict=False))
 
 
 Thawed: TypeAlias = tuple[bool, object, Hashable]
@@ -99,7 +99,7 @@ class _Sieve(NamedTuple):
 
     heeded: set[int]
     waiting: dict[str, list[_Arrival]]
-    finer: "dict[tuple[str, Strict], _Sieve]"
+    finer: dict[tuple[str, Strict], _Sieve]
 
 
 _FEW_ARRIVALS = 1

@@ -63,18 +63,18 @@ class TermHead(NamedTuple):
 class Term:
     """A value in a message or in the state of a process."""
 
-    def __init__(self, head: TermHead, parts: "tuple[Term, ...]") -> None:
+    def __init__(self, head: TermHead, parts: tuple[Term, ...]) -> None:
         self.head, self.parts, self.form = head, parts, head.form
 
     @cached_property
-    def outermost(self) -> "tuple[Term, ...]":
+    def outermost(self) -> tuple[Term, ...]:
         """The signatures in the term that are not inside another signature."""
         if self.form is Form.SIGNATURE:
             return (self,)
         return tuple(signature for part in self.parts for signature in part.outermost)
 
     @cached_property
-    def signatures(self) -> "frozenset[Term]":
+    def signatures(self) -> frozenset[Term]:
         """All signatures in the term, also those inside signed values."""
         return frozenset(self.outermost).union(*(part.signatures for part in self.parts))
 
@@ -84,7 +84,7 @@ class Term:
         return tuple(one.head.label for one in self.outermost)
 
     @cached_property
-    def statement(self) -> "tuple[Term, ...]":
+    def statement(self) -> tuple[Term, ...]:
         """The values under the outermost signatures."""
         return tuple(one.parts[0] for one in self.outermost)
 
@@ -95,7 +95,7 @@ class Term:
         return (head.kind, frozenset(head.names)) if self.form is Form.RECORD else head.kind
 
     @cached_property
-    def fields(self) -> "dict[Hashable, Term]":
+    def fields(self) -> dict[Hashable, Term]:
         """The parts of a record by name; empty for any other term."""
         return dict(zip(self.head.names, self.parts, strict=False))
 
@@ -163,7 +163,7 @@ class Term:
             return has_shared(self.value)
         return any(part._has_shared for part in self.parts)
 
-    def walk(self) -> "Iterator[Term]":
+    def walk(self) -> Iterator[Term]:
         """Yield the term, its parts, their parts, and so on."""
         yield self
         for part in self.parts:

@@ -164,7 +164,7 @@ class StrictNumbering(Numbering[Value]):
         self.values.append(value)
         return twins[-1]
 
-    def copied(self) -> "StrictNumbering[Value]":
+    def copied(self) -> StrictNumbering[Value]:
         """Return a copy, which numbers further values by itself."""
         numbering: StrictNumbering[Value] = StrictNumbering()
         numbering.values, numbering._numbers = self.values.copy(), self._numbers.copy()
@@ -513,7 +513,7 @@ def with_copied_constants(frozen: Hashable) -> Hashable:
     if not isinstance(frozen, tuple | frozenset) or id(frozen) in STEADY:
         return frozen
     parts = list(map(with_copied_constants, frozen))
-    return frozen if all(map(is_, parts, frozen)) else maker_of(frozen)(parts)
+    return frozen if all(map(is_, parts, frozen, strict=False)) else maker_of(frozen)(parts)
 
 
 def without_order(frozen: Hashable) -> Hashable:
@@ -529,13 +529,13 @@ def _freeze_tuple(value: tuple[object, ...], freezing: _Freezing) -> Hashable:
     if id(value) in STEADY or note_if_steady(value):
         return value
     parts = freezing.freeze_all(value)
-    unchanged = all(map(is_, parts, value))
+    unchanged = all(map(is_, parts, value, strict=False))
     return value if unchanged else maker_of(value)(parts)
 
 
 def _freeze_frozenset(value: frozenset[Hashable], freezing: _Freezing) -> Hashable:
     parts = freezing.elements(value)
-    if type(value) is not ReversedFrozenSet and all(map(is_, parts, value)):
+    if type(value) is not ReversedFrozenSet and all(map(is_, parts, value, strict=False)):
         return value
     content = freezing.content(parts)
     return content if isinstance(content, frozenset) else Frozen(frozenset, content)
@@ -590,7 +590,7 @@ def _freeze_by_recipe(value: object, freezing: _Freezing) -> Hashable:
     return Frozen(type(value), (), recipe, freezing.attributes(value))
 
 
-def _freeze_array(value: "NDArray[float64]", freezing: _Freezing) -> Hashable:
+def _freeze_array(value: NDArray[float64], freezing: _Freezing) -> Hashable:
     """Freeze an array of NumPy; its own recipe would let a copy write into the frozen bytes."""
     content = value.ravel().tolist() if value.dtype.hasobject else value.tobytes()
     arguments = freezing.freeze(content), value.dtype, value.shape

@@ -267,7 +267,7 @@ def is_encoded(value: object) -> bool:
         return True  # The first and the last byte of a pickle.
     try:
         return isinstance(json.loads(value), dict | list)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         return False
 
 

@@ -52,7 +52,7 @@ class _WatchedCode:
     plain: CodeType
     probed: CodeType
     blocks: list[SourceLines] = field(default_factory=list)
-    nested: "list[_WatchedCode]" = field(default_factory=list)
+    nested: list[_WatchedCode] = field(default_factory=list)
     is_expected: bool = False
 
     def all_blocks(self) -> Iterator[SourceLines]:

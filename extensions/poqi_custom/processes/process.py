@@ -47,11 +47,9 @@ class Turn:
         on_send: if set, it is called with the process before each message is sent.
     """
 
-    on_send: "Callable[[Process], object] | None" = None
+    on_send: Callable[[Process], object] | None = None
 
-    def __init__(
-        self, me: int, kinds: Sequence[type["Process"]], script: Sequence[int] = ()
-    ) -> None:
+    def __init__(self, me: int, kinds: Sequence[type[Process]], script: Sequence[int] = ()) -> None:
         self.me, self.kinds = me, kinds
         self.sent: list[Packet] = []
         self.recorded: list[tuple[Hashable, ...]] = []
@@ -129,7 +127,7 @@ class Process:
         """The numbers of all processes but this one."""
         return tuple(one for one in self.everybody if one != self.me)
 
-    def every(self, kind: type["Process"]) -> tuple[int, ...]:
+    def every(self, kind: type[Process]) -> tuple[int, ...]:
         """Return the numbers of all processes of the class ``kind``."""
         return tuple(one for one in self.everybody if issubclass(self._turn.kinds[one], kind))
 

@@ -84,7 +84,7 @@ def without_rebuilding(made: list[object] | None) -> Iterator[None]:
 
 
 @contextmanager
-def _running(history: "_History | None") -> Iterator[None]:
+def _running(history: _History | None) -> Iterator[None]:
     token = _RUNNING.set(None if history is None else id(history))
     try:
         yield
@@ -182,7 +182,7 @@ class _StandIn:
 
     __slots__ = ("__weakref__", "_poqi_hash", "_poqi_instance", "_poqi_number")
     _poqi_hash: int
-    _poqi_instance: "_Instance"
+    _poqi_instance: _Instance
     _poqi_number: int
 
     def __call__(self, /, *arguments: object, **named: object) -> object:
@@ -258,7 +258,7 @@ class Rebuilt:
     """
 
     __slots__ = ("_poqi_history",)
-    _poqi_history: "_History"
+    _poqi_history: _History
     _poqi_target = 0
     _not_fields = ()  # It is printed as a whole, like its history.
 
@@ -320,13 +320,13 @@ def _wrappers_of(kind: type) -> tuple[type, type]:
 class _Resumable:
     """Stands for a generator or a coroutine that a call has returned, and records its steps."""
 
-    def __init__(self, history: "_History", target: int) -> None:
+    def __init__(self, history: _History, target: int) -> None:
         self.history, self.target = history, target
 
-    def __iter__(self) -> "_Resumable":
+    def __iter__(self) -> _Resumable:
         return self
 
-    def __await__(self) -> "_Resumable":
+    def __await__(self) -> _Resumable:
         return self
 
     def __next__(self) -> object:
@@ -353,7 +353,7 @@ class _Instance:
         twins: the ``id`` of each part that the process has kept from earlier steps -> its twin.
     """
 
-    def __init__(self, history: "_History") -> None:
+    def __init__(self, history: _History) -> None:
         self.objects: list[object] = []
         self.replay: Iterator[_Call | _Answer] | None = None
         self.inside: int | None = None
@@ -581,7 +581,7 @@ class _History:
         try:
             result = self._apply(
                 call,
-                list(map(self._given, call.arguments, arguments)),
+                list(map(self._given, call.arguments, arguments, strict=False)),
                 {name: self._given(it, named[name]) for name, it in keywords},
             )
             instance.check_stand_ins()

@@ -41,7 +41,7 @@ def snapshot(objects: Iterable[object], owner: object) -> LiveContents:
     while True:
         try:
             frozen, met, refused, foreign = outline(roots, owner)
-        except (ModelError, RecursionError):
+        except ModelError, RecursionError:
             return LiveContents(None, {}, is_opaque=True, is_complete=False)
         visible = {id(it): it for it in refused if type(it) in _SUSPENDED or type(it) in _VIEWS}
         new = [one for key, one in visible.items() if key not in places]

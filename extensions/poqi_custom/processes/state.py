@@ -72,7 +72,7 @@ class ProcessEvent(NamedTuple):
         """
         return not (self.is_fault or self.optional)
 
-    def follows(self, other: "ProcessEvent") -> bool:
+    def follows(self, other: ProcessEvent) -> bool:
         """Return whether this event equals ``other``, except for a higher :attr:`branch`."""
         return (
             self.packet is other.packet

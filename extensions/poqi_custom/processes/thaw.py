@@ -130,7 +130,7 @@ def thaw(value: object, shared: Memo | None = None, shuffle: Shuffle | None = No
         if kind is Shared or kind is Link:
             return _referred_to(cast("Shared | Link", value), shared, shuffle)
         own = [thaw(part, shared, shuffle) for part in value]
-        is_same = all(map(is_, own, value))
+        is_same = all(map(is_, own, value, strict=False))
         if kind is frozenset and shuffle is not None and shuffle.reverses(value):
             shuffle.has_sets = True
             return ReversedFrozenSet(value if is_same else frozenset(own))
@@ -271,9 +271,7 @@ def _cooked(recipe: PickleRecipe) -> object:
     return one
 
 
-def array_of(
-    content: bytes | list[object], kind: "dtype[float64]", shape: tuple[int, ...]
-) -> object:
+def array_of(content: bytes | list[object], kind: dtype[float64], shape: tuple[int, ...]) -> object:
     """Make an array of NumPy from its bytes, or from the objects in it."""
     import numpy as np  # Lazy import: it is slow, and loaded already if a state has an array.
 

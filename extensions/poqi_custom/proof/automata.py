@@ -100,7 +100,7 @@ class LoneProcess:
         contexts: the first has :data:`UNBORN` alone, and the second all states that take steps.
     """
 
-    def __init__(self, effects: Effects, network: "Automata") -> None:
+    def __init__(self, effects: Effects, network: Automata) -> None:
         self._effects, self._network, self._values = effects, network, network.values
         self.process, self.kind = effects.process, effects.kind
         self._shifts: dict[str, int] = {}

@@ -194,9 +194,9 @@ class Effects:
                 return CallEffect(tuple(sorted(writes)), frozenset(sends))
         except UnreadError:
             pass
-        except (NoProofError, TimeoutError):
+        except NoProofError, TimeoutError:
             raise NoProofError from None
-        except (Exception, SystemExit):
+        except Exception, SystemExit:
             return CallEffect(fails=True)
         finally:
             for name in self.logs.initial:

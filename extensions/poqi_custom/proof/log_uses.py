@@ -84,7 +84,7 @@ class _Source:
 def _source_of(text: str) -> _Source | None:
     try:
         return _Source(text)
-    except (SyntaxError, ValueError):
+    except SyntaxError, ValueError:
         return None
 
 

@@ -203,21 +203,21 @@ def _is_plain(value: object) -> bool:
 class _Recorder:
     """Stands for a log in an update, and notes the entry."""
 
-    def __init__(self, note: "partial[None]", *, is_nested: bool) -> None:
+    def __init__(self, note: partial[None], *, is_nested: bool) -> None:
         self._note, self._is_nested = note, is_nested
         self._under: tuple[object, ...] = (_ADD,)
 
     def add(self, element: object, /) -> None:
         self._note(*self._under, element)
 
-    def setdefault(self, key: object, value: object = None, /) -> "_Recorder":
+    def setdefault(self, key: object, value: object = None, /) -> _Recorder:
         if not self._is_nested:
             self._note(_SETDEFAULT, key, value)
         is_empty_set = type(value) is set and not value
         self._under = (_ADD_UNDER_DEFAULT if is_empty_set else _UNKNOWN), key
         return self
 
-    def __getitem__(self, key: object) -> "_Recorder":
+    def __getitem__(self, key: object) -> _Recorder:
         self._under = _ADD_UNDER, key
         return self
 

@@ -33,7 +33,7 @@ class Steps(NamedTuple):
     rules: Numbers
     targets: Numbers
 
-    def only(self, chosen: NDArray[np.bool_] | Numbers) -> "Steps":
+    def only(self, chosen: NDArray[np.bool_] | Numbers) -> Steps:
         """Return the chosen steps."""
         return Steps(self.sources[chosen], self.rules[chosen], self.targets[chosen])
 

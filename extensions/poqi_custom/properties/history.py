@@ -217,7 +217,7 @@ class Histories:
             return rule.after(before, process, event)
         except AssertionError as error:
             return Broken(without_addresses(str(error)))
-        except (ModelError, ExhaustedError):
+        except ModelError, ExhaustedError:
             raise
         except Exception as error:
             raise ModelError(f"the history rule {name!r} raises {error_as_text(error)}") from error

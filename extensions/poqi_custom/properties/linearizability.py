@@ -110,7 +110,7 @@ class _Possibility(NamedTuple):
     calls: tuple[_Call, ...]
     is_guess: bool = False
 
-    def with_call(self, call: _Call) -> "_Possibility":
+    def with_call(self, call: _Call) -> _Possibility:
         """Return a copy with ``call`` added to the open calls."""
         return self._replace(calls=tuple(sorted([*self.calls, call], key=lambda one: one.process)))
 

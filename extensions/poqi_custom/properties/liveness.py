@@ -45,7 +45,7 @@ class LivenessProperty(NamedTuple, Generic[Seen]):
     effect: Callable[[Sequence[Seen]], bool]
     settles: bool = False
 
-    def of(self, read: Callable[[Sequence[int]], Sequence[Seen]]) -> "LivenessProperty[int]":
+    def of(self, read: Callable[[Sequence[int]], Sequence[Seen]]) -> LivenessProperty[int]:
         """Return a copy of the property whose conditions take IDs instead of observations.
 
         A search stores what it observes of each process as an integer ID.  ``read`` converts a list
@@ -74,13 +74,13 @@ class PendingProperties(Generic[Seen]):
         self.names = {name: None for name, one in liveness.items() if one.cause is None}
         self.see(seen)
 
-    def copied(self) -> "PendingProperties[Seen]":
+    def copied(self) -> PendingProperties[Seen]:
         """Return an independent copy."""
         further = copy(self)
         further.names = dict(self.names)
         return further
 
-    def after(self, seen: Sequence[Seen]) -> "PendingProperties[Seen]":
+    def after(self, seen: Sequence[Seen]) -> PendingProperties[Seen]:
         """Return the properties that are pending after a step, without modifying this object.
 
         ``seen`` contains what is observed of each process after the step.
@@ -206,7 +206,7 @@ def check_liveness(
     def condition(name: str) -> Callable[[Vector], bool]:
         return lambda world: name in graph.broken(world).always
 
-    def examined(name: str) -> "LivenessResult":
+    def examined(name: str) -> LivenessResult:
         wanted, effect = liveness[name], condition(_EFFECT + name)
         if wanted.settles:
             return states.find_unsettled(effect)

@@ -31,7 +31,7 @@ class _Read:
 
     process: int
     attribute: str
-    following: "dict[Hashable, _Read | bool]" = field(default_factory=dict)
+    following: dict[Hashable, _Read | bool] = field(default_factory=dict)
 
 
 class ConditionCache:

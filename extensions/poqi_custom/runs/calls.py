@@ -71,7 +71,7 @@ class Called(NamedTuple):
     memory: Memory | None
     sent: Sequence[Packet]
     effect: Effect
-    turn: "PickingTurn"
+    turn: PickingTurn
 
 
 class PickingTurn(Turn):
@@ -275,7 +275,7 @@ def _answer(condition: Callable[[list[Process]], object], processes: list[Proces
     try:
         with observing():
             return value_to_compare(condition(processes))
-    except (Exception, SystemExit):
+    except Exception, SystemExit:
         return "an error"
 
 

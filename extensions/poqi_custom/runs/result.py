@@ -62,7 +62,7 @@ class ModelResult:
     @staticmethod
     def of_search(
         name: str, run: ToldRun | None, *, complete: bool, unknown: str | None = None
-    ) -> "ModelResult":
+    ) -> ModelResult:
         """Return the verdict on a property after a search.
 
         Args:
@@ -184,7 +184,7 @@ class Findings:
         remarks: Sequence[str],
         messages: tuple[Hashable, ...] = (),
         overflow: str | None = None,
-    ) -> "Findings":
+    ) -> Findings:
         """Return the findings of a single search; ``overflow`` says that a channel was too full."""
         return Findings(
             tuple(results),
@@ -214,7 +214,7 @@ class Findings:
         is_undetermined = any(one.verdict is Verdict.UNDETERMINED for one in self.results)
         return tuple(self.coverage.statements(is_undetermined=is_undetermined))
 
-    def without_proofs(self, reason: str | None = None) -> "Findings":
+    def without_proofs(self, reason: str | None = None) -> Findings:
         """Return a copy for an unfinished search, with each "holds" replaced by "undetermined".
 
         ``reason`` says why these properties are undetermined.
@@ -227,7 +227,7 @@ class Findings:
         ]
         return replace(self, results=tuple(results), complete=False)
 
-    def for_want_of_capacity(self) -> "Findings":
+    def for_want_of_capacity(self) -> Findings:
         """Return a copy in which all is undetermined that no run settles (``needs_capacity``)."""
         results = [
             one

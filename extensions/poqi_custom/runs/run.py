@@ -71,7 +71,7 @@ class CommonPart(Protocol[State, Event, Message, Shown, Seen]):
         number: Callable[[Message], int],
         before: Sequence[Seen],
         after: Sequence[Seen],
-    ) -> "CommonPart[State, Event, Message, Shown, Seen] | None":
+    ) -> CommonPart[State, Event, Message, Shown, Seen] | None:
         """Apply the step ``delivery`` to the shared state, and return the new shared state.
 
         Return None if the step receives a message that cannot arrive now.
@@ -89,7 +89,7 @@ class CommonPart(Protocol[State, Event, Message, Shown, Seen]):
         """Return whether the events that wait cannot happen now, given each process's state."""
         ...
 
-    def begun(self, seen: Sequence[Seen]) -> "CommonPart[State, Event, Message, Shown, Seen]":
+    def begun(self, seen: Sequence[Seen]) -> CommonPart[State, Event, Message, Shown, Seen]:
         """Return the initial shared state, given what the properties see of each process."""
         ...
 
@@ -158,7 +158,7 @@ class SingleRun(
             for process, begins in zip(self._places, first, strict=True)
         ]
         self.states = tuple(self._begins)
-        self.seen = tuple(map(self._seen_at_first, self._places, self._begins))
+        self.seen = tuple(map(self._seen_at_first, self._places, self._begins, strict=False))
         self._pending = PendingProperties(setup.liveness, self.seen)
         self._common = None if setup.common is None else setup.common.begun(self.seen)
         self._messages: StrictNumbering[Message] = StrictNumbering()
@@ -222,7 +222,7 @@ class SingleRun(
             matches = [pair for pair in steps if _fits_older(pair[1], recorded)]
         if not matches:
             raise DepartureError(self.length + 1, f"{recorded.process} does something else")
-        delivery, _ = max(matches, key=lambda pair: sum(map(eq, pair[1], recorded)))
+        delivery, _ = max(matches, key=lambda pair: sum(map(eq, pair[1], recorded, strict=False)))
         self.take(delivery)
         return delivery
 
@@ -433,7 +433,7 @@ class SingleRun(
         return timers and timers & hasty._due_events()
 
     @staticmethod
-    def _starved(cycle: "Sequence[SingleRun[State, Event, Message, Shown, Seen]]") -> set[int]:
+    def _starved(cycle: Sequence[SingleRun[State, Event, Message, Shown, Seen]]) -> set[int]:
         """Return the timers that are due in a cycle whenever they need not wait.
 
         If they always must, time stands still, and all states count (:mod:`.waiting_events`).
@@ -454,7 +454,7 @@ class SingleRun(
 
     def is_in_scope(self) -> bool:
         """Return whether all processes are within the user's bounds, such as ``term <= 2``."""
-        return all(map(self._system.in_scope, self._places, self.states))
+        return all(map(self._system.in_scope, self._places, self.states, strict=False))
 
     def violated(self) -> Sequence[str]:
         """Return the properties that the run violates, whatever happens later."""
@@ -492,7 +492,7 @@ class SingleRun(
 
     def _states_of_ending(
         self, name: str, cycle: Sequence[ProcessDelivery[Event]]
-    ) -> "list[SingleRun[State, Event, Message, Shown, Seen]] | None":
+    ) -> list[SingleRun[State, Event, Message, Shown, Seen]] | None:
         """Return the states of a cycle that violates ``name`` if it starves no timer; or None."""
         run, made = self.fork(), set(map(self._occurrence, cycle))
         owed: set[int] | None = None

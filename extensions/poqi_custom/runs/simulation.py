@@ -67,7 +67,7 @@ class _Reached(NamedTuple):
     world: Vector
     pending: PendingProperties[int]
     length: int = 0
-    before: "_Reached | None" = None
+    before: _Reached | None = None
     delivery: ProcessDelivery[int] | None = None
 
 

@@ -183,7 +183,7 @@ class SearchFolder:
             f"{self.path} contains a search that was saved {saved}; name another folder"
         )
 
-    def part(self, name: str, budget: Budget) -> "Checkpoint":
+    def part(self, name: str, budget: Budget) -> Checkpoint:
         """Open the checkpoint of one part of the search; see :class:`Checkpoint`."""
         return Checkpoint(self, name, budget)
 
@@ -265,7 +265,7 @@ class Checkpoint:
         system: GuardedProcesses,
         observer: GuardedObserver[Seen, Seen | None],
         budget: Budget,
-    ) -> "SavedSearch":
+    ) -> SavedSearch:
         """Return the store that resumes and saves a search that has learnt these ``facts``."""
         digests = Digests(system, observer)
         lies = digests.of(frozenset(map(Strict, cast("HandlerSystem", system.inner).network.lies)))

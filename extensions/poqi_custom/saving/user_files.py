@@ -35,7 +35,7 @@ def digest_of_file(path: str | Path) -> str:
     """Return the SHA-256 of a file; empty if there is no such regular file."""
     try:
         return sha256(Path(path).read_bytes()).hexdigest() if Path(path).is_file() else ""
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""
 
 

@@ -405,7 +405,9 @@ class ProtocolRuns(Generic[Kind]):
             order.update(dict.fromkeys(names))
         tracker.read = list(map(set, facts.read))
         tracker.ordered = dict(
-            zip(tracker.ordered, map(KeptOrders, facts.kept, facts.tried), strict=True)
+            zip(
+                tracker.ordered, map(KeptOrders, facts.kept, facts.tried, strict=False), strict=True
+            )
         )
         self._method_facts = MethodFacts(facts.failure, facts.results, {*facts.routes}, facts.drops)
 
@@ -440,20 +442,20 @@ class ProtocolRuns(Generic[Kind]):
 
         return go_on
 
-    def copied(self) -> "ProtocolRuns[Kind]":
+    def copied(self) -> ProtocolRuns[Kind]:
         """Return the same runs, without what the searches have learnt about the protocol."""
         return ProtocolRuns(
             self.prototypes, self._conditions, self.faults, self.within, self._settings, self.lies
         )
 
-    def up_to_goal(self, name: str) -> "ProtocolRuns[Kind]":
+    def up_to_goal(self, name: str) -> ProtocolRuns[Kind]:
         """Return the runs up to the goal of the ``in_the_end`` property ``name``, with it alone."""
         runs = self.copied()
         runs._conditions = Conditions({}, {name: self._conditions.in_the_end[name]}, {}, {})
         runs._goal = name
         return runs
 
-    def _without_liveness(self) -> "ProtocolRuns[Kind]":
+    def _without_liveness(self) -> ProtocolRuns[Kind]:
         never = Conditions(self._conditions.never, {}, {}, {})
         return ProtocolRuns(
             self.prototypes, never, self.faults, self.within, self._settings, self.lies

@@ -127,7 +127,7 @@ class TransitAndHistory(NamedTuple):
         number: Callable[[Packet], int],
         before: Sequence[Seen | None],
         after: Sequence[Seen | None],
-    ) -> "TransitAndHistory | None":
+    ) -> TransitAndHistory | None:
         """Return the messages in transit and the history after a step of a process.
 
         Return None if the step's message cannot arrive now.  ``number`` interns a message.
@@ -158,7 +158,7 @@ class TransitAndHistory(NamedTuple):
         is_starting = network.is_synchronous and any(one.unsent for one in states)
         return is_starting or bool(network.awaited(self.transit, self.crashed))
 
-    def begun(self, seen: Sequence[Seen | None]) -> "TransitAndHistory":
+    def begun(self, seen: Sequence[Seen | None]) -> TransitAndHistory:
         """Return the messages in transit and the history in an initial state."""
         return TransitAndHistory(self.rules, (), self.rules.start(seen))
 

@@ -343,7 +343,7 @@ class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):
 
     def _are_same(self, one: list[_MethodResult], other: list[_MethodResult]) -> bool:
         """Return whether two calls of a method have the same results, in any order."""
-        if one == other and all(map(same_types, one, other)):
+        if one == other and all(map(same_types, one, other, strict=False)):
             return True
         return self._comparable(one) == self._comparable(other)
 

@@ -75,7 +75,7 @@ _NOT_BY_INPUT = (
 def _time(text: str) -> float:
     try:
         return max(0.0, datetime.fromisoformat(text).timestamp())
-    except (ValueError, OverflowError, OSError):
+    except ValueError, OverflowError, OSError:
         raise argparse.ArgumentTypeError(
             f"{text!r} is not a time such as 2026-03-01, 2026-03-01T14:30 or 2026-03-01T14:30Z"
         ) from None

@@ -88,5 +88,5 @@ def read_outputs(path: Path) -> OutputsFile:
             arrays["labels"].astype(np.int64),
             json.loads(str(arrays["note"])),
         )
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         raise DataError(f"{path} was not written by poqi paper outputs") from None

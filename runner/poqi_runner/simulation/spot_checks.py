@@ -79,7 +79,7 @@ class SpotCheck:
             for node in self._plain.honest
         ]
         cached = self._cached
-        found = [*map(_result_of, cached.books, self._decided_before, cached.views())]
+        found = [*map(_result_of, cached.books, self._decided_before, cached.views(), strict=False)]
         if found != expected or sent - self._sent_before != self._plain.sent:
             raise CacheDiffersError
 

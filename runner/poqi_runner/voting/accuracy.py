@@ -35,7 +35,7 @@ class MajorityComparison(NamedTuple):
     p_value: float
 
     @classmethod
-    def of(cls, poqi: Integers, majority: Integers) -> "MajorityComparison":
+    def of(cls, poqi: Integers, majority: Integers) -> MajorityComparison:
         """Compare how many honest nodes are right on each sample, by each of the two methods."""
         ahead, behind = int((poqi > majority).sum()), int((poqi < majority).sum())
         return cls(ahead, behind, paired_test(poqi, majority))
@@ -155,7 +155,7 @@ class VoterRecords(NamedTuple):
     crashed: tuple[int, ...] = ()
 
     @classmethod
-    def of(cls, votes: VoteTable, wanted: Integers) -> "VoterRecords":
+    def of(cls, votes: VoteTable, wanted: Integers) -> VoterRecords:
         """Compare the votes with the ``wanted`` labels, which are -1 where unknown."""
         return cls(*matches_of(votes, wanted.ravel()), int((wanted != ABSTAINS).sum()))
 

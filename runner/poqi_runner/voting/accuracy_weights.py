@@ -33,7 +33,7 @@ class AccuracyWeights:
         """Each model's accuracy on all samples; NaN if none of them counts."""
         return self._right / np.where(self._asked > 0, self._asked, np.nan)
 
-    def of_samples(self, here: "slice[int | None]") -> Floats:
+    def of_samples(self, here: slice[int | None]) -> Floats:
         """Return the weights for some samples, of shape (models, samples); never only zeros."""
         assert not isinstance(self._votes, SparseVotes), "a list of votes is weighed vote by vote"
         models = np.arange(len(self._right))[:, np.newaxis]

@@ -288,7 +288,7 @@ class Baselines(NamedTuple):
         return np.stack([labels.get(name, majority) for name in names])
 
     def aggregate(
-        self, names: Sequence[str], vectors: Floats, samples: "slice[int | None]"
+        self, names: Sequence[str], vectors: Floats, samples: slice[int | None]
     ) -> Integers:
         """Apply the rules to the outputs that a node has received for some ``samples``."""
         weights = self.weights.of_samples(samples)

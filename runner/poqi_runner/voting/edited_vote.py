@@ -99,7 +99,7 @@ class _SimulatedVoters:
         if self._independent:
             result = self._decide_alone(labels)
         else:
-            rewards = tuple(map(self._rewards.get, voters, rewards))
+            rewards = tuple(map(self._rewards.get, voters, rewards, strict=False))
             exchange = self._lasting or _start_nodes(config, self._sample, rewards)
             result = _simulate(exchange, self._sample, labels)
             self._rewards.update(zip(voters, exchange.honest[0].state.rewards, strict=True))

@@ -49,7 +49,9 @@ def expected(system: RandomSystem, observer: EverShown[str]) -> Expected:
     }
     graph.add_edges_from((world, after) for world in steps for _, after in steps[world])
     covered = {
-        world: all(map(system.in_scope, system.processes, [local.state for local in world]))
+        world: all(
+            map(system.in_scope, system.processes, [local.state for local in world], strict=False)
+        )
         for world in plain.depths
     }
     least: dict[str, int] = {}

@@ -233,7 +233,7 @@ def try_case(question: Question, *, with_all_methods: bool = True) -> Trial:
             if with_all_methods and not differences:
                 with suppress(RuleRaisesError):  # A rule raises in a state that only others reach.
                     differences += list_holding(question, list_violated(case, judged))
-    except (TooLargeError, LateError):
+    except TooLargeError, LateError:
         return Trial(name, NOT_FINISHED, "the judge" if judged is None else "the checker")
     except Exception as error:
         if _is_from_a_rule(error):
@@ -258,7 +258,7 @@ def try_every_prediction(question: Question) -> Trial:
                 if entry.premise(case.predicted_by_honest)
             }
             holding = "; ".join(list_holding(every, [*violated]))
-    except (TooLargeError, LateError):
+    except TooLargeError, LateError:
         return Trial("all cases", NOT_FINISHED)
     except Exception as error:
         if not _is_from_a_rule(error):

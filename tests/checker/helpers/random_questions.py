@@ -116,5 +116,5 @@ def questions_about_faults(
                 losses=losses,
                 partition=partition,
             )
-        except (ConfigError, QuestionError):
+        except ConfigError, QuestionError:
             continue

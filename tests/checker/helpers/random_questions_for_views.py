@@ -53,7 +53,7 @@ def _drawn(random: Random, most_nodes: int) -> Question:
                 start_view=random.choice((0, 0, 1, 2)),
                 network="asynchronous",
             )
-        except (ConfigError, ValueError):
+        except ConfigError, ValueError:
             continue
 
 

@@ -134,7 +134,7 @@ class RoundSets:
 
     def state(self, core, known):
         """Return the state with this core and the ``known`` fields; all others are sealed."""
-        *log, heard, conflicts = map(known.get, range(len(SEALS)), SEALS)
+        *log, heard, conflicts = map(known.get, range(len(SEALS)), SEALS, strict=False)
         return self.value(core)._replace(log=ViewLog(*log), heard=heard, conflicts=conflicts)
 
     def parts(self, state):
@@ -189,7 +189,7 @@ class RoundSets:
                 found = self.effect(core, known := (*known, (found, fields[found])), bit)
             if type(found) is int or max(found[4], default=0) >= len(fields):
                 raise Touched  # The step reads or writes the sealed past.
-            fields = tuple(map(found[4].get, range(len(fields)), fields))
+            fields = tuple(map(found[4].get, range(len(fields)), fields, strict=False))
             groups[found[:4], self.number(fields[LOGGED:])][log] = self.number(fields[:LOGGED])
         return [
             (*rest, (core, past, frozenset(to.values())) if core else HALTED, frozenset(to))
@@ -276,7 +276,7 @@ class RoundSets:
         if not news:
             return record
         self.spend(sum(map(len, self.value(record))))  # Edited rules can record without end.
-        return self.number(Record(*map(add, self.value(record), self.value(news))))
+        return self.number(Record(*map(add, self.value(record), self.value(news), strict=False)))
 
     def own(self, node, core):
         """Return a node's choices of ``(sample, short timer, long timer)``."""
@@ -393,7 +393,7 @@ class RoundSets:
         while waves:
             for sets, mail in self.join(waves.pop(min(waves))):
                 inboxes = [mail & self.mail_to[node] for node in nodes]
-                for choice in product(*map(self.node_round, nodes, sets, inboxes)):
+                for choice in product(*map(self.node_round, nodes, sets, inboxes, strict=False)):
                     doing, now, _ = zip(*choice, strict=True)
                     has_left = HAS_HALTED in doing[:honest]
                     is_cut |= has_left

@@ -90,7 +90,7 @@ def compare(function, inputs) -> Counter:
     stuck = or_(*(problem.condition for problem in executor.problems))
     solver = Solver(True, 10**8)
     for values in inputs:
-        given = and_(*map(eq, unknowns, values))
+        given = and_(*map(eq, unknowns, values, strict=False))
         for items in values[3:]:
             known = (eq(term("?item", at), item) for at, item in enumerate(items))
             given = and_(given, eq(executor.length(s), len(items)), *known)

@@ -100,7 +100,9 @@ def test_no_random_run_decides_where_agreement_is_called_vacuous(fault) -> None:
     for random in map(Random, seed_range(ci=100, soak=2_000)):
         nodes = random.randint(3, scaled(ci=5, soak=7))
         signs = ["/", *random.choices(",,/", k=nodes - 2)]
-        groups = "".join(map("{}{}".format, random.sample(range(nodes), nodes), [*signs, ""]))
+        groups = "".join(
+            map("{}{}".format, random.sample(range(nodes), nodes), [*signs, ""], strict=False)
+        )
         faulty = None if fault == NONE else random.choice([None, (random.randrange(nodes),)])
         question = split(groups, fault, byzantine=faulty, ballots=nodes)
         run = run_of(question, draw_instance(question, random), [NOBODY_DECIDES], random)

@@ -120,7 +120,7 @@ def draw_question(random: Random) -> Question:
                 fault=fault,
                 losses=int(network == "lossy"),
             )
-        except (ConfigError, QuestionError):
+        except ConfigError, QuestionError:
             continue
 
 

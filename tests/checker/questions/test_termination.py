@@ -122,7 +122,7 @@ class TestBounds:
 
 def stays_undecided(
     plain: PlainExplorer[State, Event, Message, Shown, Seen],
-    undecided: "set[World[State, Message, Seen]]",
+    undecided: set[World[State, Message, Seen]],
 ) -> bool:
     """Return whether some fair run eventually stays within the states ``undecided`` forever.
 

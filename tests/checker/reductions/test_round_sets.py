@@ -90,7 +90,7 @@ def test_drawn_edits() -> None:
             for case in cases:
                 try:
                     PlainRounds(case, 800)
-                except (AssertionError, IndexError):  # A rule raises, since its guard is gone.
+                except AssertionError, IndexError:  # A rule raises, since its guard is gone.
                     continue
                 met[compare(case, 800) is not None] += 1
     assert met[True] > met[False]

@@ -136,7 +136,7 @@ def test_random_programs_do_what_they_do_in_cpython(monkeypatch) -> None:
         inputs = [[random.randint(-2, 3) for _ in range(3)] for _ in range(4)]
         try:
             seen += compare(program(source), inputs)
-        except (ExhaustedError, OutOfWorkError):
+        except ExhaustedError, OutOfWorkError:
             seen["too large"] += len(inputs)
         except AssertionError as error:
             raise AssertionError(f"seed {seed}: {error}\n{source}") from error
@@ -306,7 +306,7 @@ def test_a_loop_of_any_length_allows_what_cpython_does(name: str) -> None:
         given.append(eq(executor.length(items), len(real)))
         try:
             result = executor.lift(function(real))
-        except (StopIteration, ZeroDivisionError):
+        except StopIteration, ZeroDivisionError:
             assert solver.model(and_(*given, stuck)), real
             continue
         is_allowed = executor.equal(found[0][1], result) if found else False

@@ -55,7 +55,7 @@ def test_a_log_call_is_refused_exactly_if_python_raises(call, caplog, monkeypatc
     try:
         function(1, 0, 0)
         raises = False
-    except (TypeError, KeyError, SystemExit):
+    except TypeError, KeyError, SystemExit:
         raises = True
     assert bool(refusals(function)) == raises
 

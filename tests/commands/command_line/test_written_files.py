@@ -89,7 +89,7 @@ def test_a_verdict_needs_no_open_streams(closed: str) -> None:
 
 @pytest.mark.slow  # Starts other programs.
 def test_a_trace_file_can_be_a_standard_stream() -> None:
-    def poqi(*arguments: str, given: bytes = b"") -> "subprocess.CompletedProcess[bytes]":
+    def poqi(*arguments: str, given: bytes = b"") -> subprocess.CompletedProcess[bytes]:
         command = [sys.executable, "-m", "poqi", *arguments]
         return subprocess.run(command, input=given, capture_output=True, check=False)
 

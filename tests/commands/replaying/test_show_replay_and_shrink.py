@@ -254,7 +254,7 @@ class TestReplay:
         path = tmp_path / "\udcff.itf.json"
         try:
             path.write_bytes(TRACE.read_bytes())
-        except (OSError, UnicodeError):
+        except OSError, UnicodeError:
             pytest.skip("the file system takes no such name")
         command = [sys.executable, "-m", "poqi", "trace", "replay", str(path)]
         assert (

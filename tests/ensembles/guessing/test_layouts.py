@@ -219,7 +219,7 @@ def test_a_column_that_repeats_the_highest_logit_is_no_class(favour: int, tmp_pa
 @pytest.mark.slow
 @pytest.mark.parametrize("lengthened", [pd.DataFrame.stack, pd.DataFrame.unstack])
 def test_models_in_a_column_without_a_name_are_not_taken_for_classes(
-    lengthened: Callable[[pd.DataFrame], "pd.Series[float]"], tmp_path: Path
+    lengthened: Callable[[pd.DataFrame], pd.Series[float]], tmp_path: Path
 ) -> None:
     """A column without a header can name the models, and must not be read as classes.
 

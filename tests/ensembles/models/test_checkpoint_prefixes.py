@@ -56,7 +56,9 @@ def test_drawn_wrappers_give_the_network_its_own_weights(small):
         state = {prefix + name: own[name] for name in own if has_counters or "batches" not in name}
         torch.save(state | (weights_of(teacher=small(5)) if has_rival else {}), "net.pt")
         trained = network_with(small, "net.pt")
-        assert all(map(torch.equal, trained.network.state_dict().values(), own.values()))
+        assert all(
+            map(torch.equal, trained.network.state_dict().values(), own.values(), strict=False)
+        )
         met.add((has_counters, has_rival))
     assert len(met) == 4
 
@@ -141,7 +143,7 @@ def test_the_only_set_of_weights_loads_wherever_it_is(small, keys, beside):
         state = {key: state, **beside}
     torch.save(state, "net.pt")
     trained = network_with(small, "net.pt")
-    assert all(map(torch.equal, trained.network.state_dict().values(), own.values()))
+    assert all(map(torch.equal, trained.network.state_dict().values(), own.values(), strict=False))
     assert trained.choice == ""
 
 

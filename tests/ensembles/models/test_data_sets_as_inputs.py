@@ -68,7 +68,7 @@ def rows_as_scores(rows):
 
 
 def ask_about(labels, form, cache, **options):
-    items = Items([*map(FORMS[form], ROWS, labels)])
+    items = Items([*map(FORMS[form], ROWS, labels, strict=False)])
     return poqi.ask([rows_as_scores], items, cache=cache, **options)
 
 

@@ -195,7 +195,7 @@ def test_a_row_of_gaps_keeps_its_place_and_files_are_joined() -> None:
 class Scaling:
     """A step that names no columns, needs a frame, and changes it."""
 
-    def fit(self, *_: object) -> "Scaling":
+    def fit(self, *_: object) -> Scaling:
         return self
 
     def transform(self, table: pd.DataFrame) -> pd.DataFrame:

@@ -42,12 +42,12 @@ def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     torch.manual_seed(0)
 
 
-def own_network() -> "torch.nn.Module":
+def own_network() -> torch.nn.Module:
     exec(OWN, names := {})
     return names["Net"]()
 
 
-def logits_by(network: "torch.nn.Module", transform: object) -> "torch.Tensor":
+def logits_by(network: torch.nn.Module, transform: object) -> torch.Tensor:
     with torch.no_grad():
         return torch.cat([network.eval()(transform(picture)[None]) for picture in PICTURES])
 

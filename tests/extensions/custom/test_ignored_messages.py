@@ -51,7 +51,7 @@ class Hoarder(Process):
         rules: for each message, the functions to call when the message arrives.
     """
 
-    rules: dict[int, list[Callable[["Hoarder"], object]]]
+    rules: dict[int, list[Callable[[Hoarder], object]]]
 
     def start(self):
         self.flag, self.left, self.right, self.table = 1, [1, 1], [], {"all": set()}

@@ -64,7 +64,9 @@ def least_steps(plain: PlainExplorer, wanted: LivenessProperty[str]) -> tuple[in
         for world, further in nx.single_source_shortest_path_length(unkept, source).items():
             costs[world] = min(depth + further, costs.get(world, depth + further))
     covered = {
-        world: all(map(system.in_scope, system.processes, [local.state for local in world]))
+        world: all(
+            map(system.in_scope, system.processes, [local.state for local in world], strict=False)
+        )
         for world in costs
     }
     lasting = nx.DiGraph()

@@ -109,7 +109,7 @@ class Configuration:
         """The model that TLC explores."""
         return model_of(self.instance, self.network, self.inputs)
 
-    def without(self, name: str) -> "Configuration":
+    def without(self, name: str) -> Configuration:
         """Return a copy in which the reading ``name`` is reset to the profile's value."""
         kept = {other: value for other, value in self.changes.items() if other != name}
         return replace(self, changes=kept)

@@ -47,7 +47,7 @@ def of_packet(packet: HonestMessage) -> Value:
     )
 
 
-def of_fact(output: Output) -> "Value | None":
+def of_fact(output: Output) -> Value | None:
     """Convert an output such as a decision to TLA+.
 
     Returns:

@@ -62,7 +62,7 @@ class _Layout:
             max([wrap, *(len(one.words) for one in chain(*column) if one.style == "decision")])
             for column in zip(*(row for _, row in rows), strict=True)
         ]
-        self._cells = [list(map(_wrapped, row, wraps)) for _, row in rows]
+        self._cells = [list(map(_wrapped, row, wraps, strict=False)) for _, row in rows]
         entries = [entry for row in self._cells for cell in row for entry in cell]
         contents = sorted({entry.says for entry in entries if entry.says})
         self._inks = {says: f"ink{place % INKS}" for place, says in enumerate(contents)}

@@ -116,7 +116,7 @@ def _outputs_today(
     """Re-execute a recorded step, and return its outputs; None if it does not reach ``after``."""
     try:
         reached, outputs = core_step(config, before, delivery.event)
-    except (ArithmeticError, AssertionError, LookupError, TypeError, ValueError):
+    except ArithmeticError, AssertionError, LookupError, TypeError, ValueError:
         return None  # Nodes of this version are never in such a state.
     return outputs if reached == after else None
 

@@ -25,7 +25,7 @@ class _Beginning(NamedTuple):
     rank: int
     node: int
     done: int
-    before: "_Beginning | None" = None
+    before: _Beginning | None = None
 
 
 def with_fewest_switches(steps: Sequence[ExecutedStep], network: str) -> tuple[Delivery, ...]:

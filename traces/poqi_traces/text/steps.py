@@ -265,7 +265,7 @@ class Step(NamedTuple):
     needed: bool
     """True if the violation depends on the step, or if nothing is violated."""
 
-    def named(self, run: Run) -> "Step":
+    def named(self, run: Run) -> Step:
         """Return the step with the names that ``run`` has for its classes and samples."""
         return self._replace(
             what=in_own_names(self.what, run),

@@ -17,9 +17,9 @@ class Name(NamedTuple):
 class Function(NamedTuple):
     """A TLA+ function or record, as (argument, value) pairs.  Sequences are tuples instead."""
 
-    pairs: frozenset[tuple["Value", "Value"]]
+    pairs: frozenset[tuple[Value, Value]]
 
-    def at(self, argument: "Value") -> "Value":
+    def at(self, argument: Value) -> Value:
         """Return the value of this TLA+ function for ``argument``.
 
         If the function is a record, ``argument`` is the name of a field.

@@ -28,16 +28,16 @@ inlined = njit(forceinline=True, error_model="numpy", _nrt=False)
 """A decorator for small functions that are inlined into their compiled callers."""
 
 
-def _at_element(emit: "Emit") -> "Code":
+def _at_element(emit: Emit) -> Code:
     """Return a numba code generator for an access to one array element.
 
     ``emit`` receives the element's address, and emits the instructions that read or write it.
     """
 
     def code(
-        context: "BaseContext",
+        context: BaseContext,
         builder: ir.IRBuilder,
-        signature: "Signature",
+        signature: Signature,
         values: list[ir.Value],
     ) -> ir.Value:
         array = context.make_array(signature.args[0])(context, builder, values[0])
@@ -47,7 +47,7 @@ def _at_element(emit: "Emit") -> "Code":
 
 
 @intrinsic
-def prefetch(context: "BaseContext", array: types.Array, index: types.Type) -> "Typed":
+def prefetch(context: BaseContext, array: types.Array, index: types.Type) -> Typed:
     """Prefetch ``array[index]`` into the processor's cache."""
 
     def emit(builder: ir.IRBuilder, address: ir.Value, values: list[ir.Value]) -> ir.Value:
@@ -63,23 +63,21 @@ def prefetch(context: "BaseContext", array: types.Array, index: types.Type) -> "
 
 
 @intrinsic
-def get(context: "BaseContext", array: types.Array, index: types.Type) -> "Typed":
+def get(context: BaseContext, array: types.Array, index: types.Type) -> Typed:
     """Return the element of ``array`` at ``index``."""
     code = _at_element(lambda builder, address, values: builder.load(address))
     return array.dtype(array, index), code
 
 
 @intrinsic
-def put(
-    context: "BaseContext", array: types.Array, index: types.Type, value: types.Type
-) -> "Typed":
+def put(context: BaseContext, array: types.Array, index: types.Type, value: types.Type) -> Typed:
     """Set the element of ``array`` at ``index`` to ``value``."""
     code = _at_element(lambda builder, address, values: builder.store(values[2], address))
     return types.void(array, index, array.dtype), code
 
 
 @intrinsic
-def load(context: "BaseContext", array: types.Array, index: types.Type) -> "Typed":
+def load(context: BaseContext, array: types.Array, index: types.Type) -> Typed:
     """Read ``array[index]`` atomically, with acquire ordering.
 
     If another thread wrote the element with :func:`publish`, its earlier writes become visible too.
@@ -92,8 +90,8 @@ def load(context: "BaseContext", array: types.Array, index: types.Type) -> "Type
 
 @intrinsic
 def publish(
-    context: "BaseContext", array: types.Array, index: types.Type, value: types.Type
-) -> "Typed":
+    context: BaseContext, array: types.Array, index: types.Type, value: types.Type
+) -> Typed:
     """Write ``array[index]`` atomically, with release ordering; pairs with :func:`load`."""
     code = _at_element(
         lambda builder, address, values: builder.store_atomic(
@@ -104,9 +102,7 @@ def publish(
 
 
 @intrinsic
-def claim(
-    context: "BaseContext", array: types.Array, index: types.Type, value: types.Type
-) -> "Typed":
+def claim(context: BaseContext, array: types.Array, index: types.Type, value: types.Type) -> Typed:
     """Compare and swap: set ``array[index]`` to ``value`` if it is 0, and return its old value."""
 
     def emit(builder: ir.IRBuilder, address: ir.Value, values: list[ir.Value]) -> ir.Value:

@@ -38,7 +38,7 @@ def compiled(signature: str) -> Callable[[Function], Function]:
     def compiled(function: Function) -> Function:
         try:
             kept: Function = njit(signature, nogil=True, cache=True)(function)
-        except (OSError, RuntimeError):
+        except OSError, RuntimeError:
             # Numba finds no folder in which to keep the compiled function, or the disk is full.
             kept = njit(signature, nogil=True)(function)
         return kept

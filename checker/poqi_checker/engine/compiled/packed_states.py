@@ -115,7 +115,7 @@ class Packing:
                 flags[field.first_row + values] = 1
         return flags
 
-    def repack(self, states: Words, before: "Packing") -> Words:
+    def repack(self, states: Words, before: Packing) -> Words:
         """Convert packed ``states`` from the packing ``before`` to this one."""
         return self.pack_columns(before.unpack(states))
 

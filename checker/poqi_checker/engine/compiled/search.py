@@ -230,7 +230,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
 
     def graph(
         self, occurs_finitely: Callable[[Event], bool], budget: Budget
-    ) -> "CompiledStateGraph[State, Event, Message, Shown, Seen]":
+    ) -> CompiledStateGraph[State, Event, Message, Shown, Seen]:
         """Return the state graph of the finished search, for liveness checking.
 
         ``occurs_finitely`` tells whether an event can happen only finitely often, like a crash.
@@ -416,7 +416,7 @@ class FastEngine(Generic[State, Event, Message, Shown, Seen]):
         # swapped back, a step leads to ``state`` itself.
         for stored in chain.from_iterable(found):
             for before in self._images(stored):
-                is_near = sum(map(ne, before, state[: len(self.automata)])) <= 1
+                is_near = sum(map(ne, before, state[: len(self.automata)], strict=False)) <= 1
                 if is_near and self.processes.step_between(before, state) is not None:
                     yield before
 

@@ -292,7 +292,7 @@ class SymmetryGroup:
             starts += begins
         self._arrays = np.array(sources), np.array(starts), np.concatenate(images)
 
-    def equals(self, other: "SymmetryGroup", reached: Iterable[tuple[int, int]]) -> bool:
+    def equals(self, other: SymmetryGroup, reached: Iterable[tuple[int, int]]) -> bool:
         """Return whether two groups give the same images to these ``(field, value)`` pairs."""
         return self.permutations.keys() == other.permutations.keys() and all(
             tables[field][value] == other.permutations[permutation][field][value]

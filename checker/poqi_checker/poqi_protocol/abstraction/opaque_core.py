@@ -103,7 +103,7 @@ class OpaqueCore:
         for name, before in self.kept:
             if type(before[0]) not in _SCALARS:
                 after = list_contents(before[0])
-                if len(after) != len(before) or not all(map(is_, before, after)):
+                if len(after) != len(before) or not all(map(is_, before, after, strict=False)):
                     refuse_memory(name)
 
     def check_globals(self) -> None:
@@ -145,7 +145,7 @@ class OpaqueCore:
     def _copy_collection(self, value: object) -> object:
         if type(value) is tuple:
             items = tuple(map(self.copy, value))
-            return value if all(map(is_, items, value)) else items
+            return value if all(map(is_, items, value, strict=False)) else items
         if not isinstance(value, dict | list | set | deque):
             return value
         copied = self._note(value, copy_shallowly(value))

@@ -65,7 +65,7 @@ def list_branches(run: Callable[[Ask], _Result]) -> list[_Result]:
     return results
 
 
-def _as_text(number: "Unknown | Position", *_: object) -> str:
+def _as_text(number: Unknown | Position, *_: object) -> str:
     """Return a placeholder for a print or a log; any other text could tell a rule the value."""
     return f"<any {number.kind}>" if is_only_printed(sys._getframe(1)) else refuse(number.kind)
 
@@ -76,10 +76,10 @@ class Unknown:
     def __init__(self, ask: Ask, kind: str = "reward", *, may_be_zero: bool = True) -> None:
         self._ask, self.kind, self._may_be_zero = ask, kind, may_be_zero
 
-    def _compute(self, other: object = 0) -> "Unknown":
+    def _compute(self, other: object = 0) -> Unknown:
         return Unknown(self._ask, self.kind) if type(other) in NUMBERS else refuse(self.kind)
 
-    def _divide(self, other: object) -> "Unknown":
+    def _divide(self, other: object) -> Unknown:
         may_be_zero = other._may_be_zero if type(other) is Unknown else not other
         return refuse(self.kind) if may_be_zero else self._compute(other)
 
@@ -90,7 +90,7 @@ class Unknown:
         return other is self or self._ask()
 
     @property
-    def denominator(self) -> "Unknown":
+    def denominator(self) -> Unknown:
         """That of a fraction."""
         return Unknown(self._ask, self.kind, may_be_zero=False)
 
@@ -145,11 +145,11 @@ class Position:
         self._ask, self.kind, self._period = ask, kind, period
         self._offset, self._reach = offset, reach
 
-    def __add__(self, other: object) -> "Position":
+    def __add__(self, other: object) -> Position:
         offset = self._offset + _as_integer(self.kind, other)
         return Position(self._ask, self.kind, self._period, offset, self._reach)
 
-    def __sub__(self, other: object) -> "Position | Unknown | int":
+    def __sub__(self, other: object) -> Position | Unknown | int:
         if type(other) is not Position:
             return self + -_as_integer(self.kind, other)
         other = _as_position(self.kind, other)

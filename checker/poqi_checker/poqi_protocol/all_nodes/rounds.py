@@ -299,7 +299,7 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
         counted_round = 0 if partition is None else min(number, partition.last)
         return [
             StateBeforeRound(
-                tuple(map(self._snapshots.number, map(ObservedNode, begun, seen))),
+                tuple(map(self._snapshots.number, map(ObservedNode, begun, seen, strict=False))),
                 losses,
                 counted_round,
                 signed,

@@ -110,7 +110,7 @@ class AttackPlan(NamedTuple):
         found.update(label for delivery in self.steps for label in labels_in(delivery.event))
         return sorted(label for label in found if label is not None and label != ABSTAINS)
 
-    def renamed(self, labels: Mapping[Label, Label]) -> "AttackPlan":
+    def renamed(self, labels: Mapping[Label, Label]) -> AttackPlan:
         """Return the same plan with other ``labels``."""
 
         def each(by_node: Mapping[int, Label]) -> dict[int, Label]:

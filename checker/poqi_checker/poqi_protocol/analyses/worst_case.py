@@ -67,7 +67,7 @@ class WorstCase:
     blocked: bool = False
     conflict: bool = False
 
-    def renamed(self, names: Sequence[Label]) -> "WorstCase":
+    def renamed(self, names: Sequence[Label]) -> WorstCase:
         """Return the same result with label ``n`` replaced by ``names[n]``."""
         return replace(self, labels=frozenset(names[label] for label in self.labels))
 

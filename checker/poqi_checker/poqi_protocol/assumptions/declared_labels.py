@@ -24,7 +24,7 @@ def read_declarations(form: type) -> dict[str, object]:
     """Return the type of each field, with :class:`DeclaredLabel` in it, if its source is known."""
     try:
         (definition,) = ast.parse(dedent(inspect.getsource(form))).body
-    except (OSError, SyntaxError, TypeError, ValueError):
+    except OSError, SyntaxError, TypeError, ValueError:
         return {}
     declared: dict[str, object] = {}
     for statement in getattr(definition, "body", ()):

@@ -60,7 +60,7 @@ class _Unknowns(typing.NamedTuple):
     path: str = ""
     arguments: Sequence[Int] | None = None
 
-    def at(self, part: object) -> "_Unknowns":
+    def at(self, part: object) -> _Unknowns:
         return self._replace(path=f"{self.path}.{part}")
 
     def make(self, *, is_bool: bool = False) -> Expr:

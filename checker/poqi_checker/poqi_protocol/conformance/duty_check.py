@@ -122,7 +122,7 @@ def missed_duty_in(config: Config, state: NodeState, event: Event) -> str | None
     try:
         if first_failure(assumed_of(config, state)) or not is_covered(config, state, event):
             return None
-    except (ValueError, IndexError):  # Such as a negative node in a mask.
+    except ValueError, IndexError:  # Such as a negative node in a mask.
         return None
     try:
         return first_missed(duties_of(config, *handled(config, state, event)))

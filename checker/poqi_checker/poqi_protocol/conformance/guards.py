@@ -24,14 +24,14 @@ class Atom:
 class Negation:
     """The formula that ``body`` is false."""
 
-    body: "Formula"
+    body: Formula
 
 
 @dataclass(frozen=True)
 class Conjunction:
     """The formula that all ``parts`` are true."""
 
-    parts: tuple["Formula", ...]
+    parts: tuple[Formula, ...]
 
 
 @dataclass(frozen=True)
@@ -39,14 +39,14 @@ class ForAll:
     """The formula that ``body`` is true for every value of ``variable``."""
 
     variable: str
-    body: "Formula"
+    body: Formula
 
 
 @dataclass(frozen=True)
 class InQuorum:
     """The formula that ``body`` is true for every honest member ``m`` of some quorum."""
 
-    body: "Formula"
+    body: Formula
 
 
 Formula: TypeAlias = Atom | Negation | Conjunction | ForAll | InQuorum

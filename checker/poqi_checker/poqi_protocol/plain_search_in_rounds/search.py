@@ -381,7 +381,7 @@ class PlainSearchInRounds:
         if not any(self._rules.added_timers(self._node(local)) for local in members):
             return members
         opened = (self._rules.with_added_timers(self._node(local)) for local in members)
-        return self.nodes.intern(frozenset(map(self._with_node, members, opened)))
+        return self.nodes.intern(frozenset(map(self._with_node, members, opened, strict=False)))
 
     def _note_ends(self, idle: GlobalState) -> None:
         """Note the records of nodes that are ``idle`` without a timer, unless one is cut off."""
@@ -413,7 +413,9 @@ class PlainSearchInRounds:
         """Return a single choice with its timers due, as a global state."""
         check_budget()
         begun = self._rules.begin(_ANY_ROUND, [self._node(local) for local in choice])
-        return tuple(frozenset([local]) for local in map(self._with_node, choice, begun))
+        return tuple(
+            frozenset([local]) for local in map(self._with_node, choice, begun, strict=False)
+        )
 
     # Step 3: deliver the mail
 
@@ -421,7 +423,7 @@ class PlainSearchInRounds:
         """Return the global state after a round that each node has ended in one of its groups."""
         check_budget()
         sent, ends = zip(*groups, strict=True)
-        return tuple(map(self._receive, ends, self.nodes.inboxes(sent)))
+        return tuple(map(self._receive, ends, self.nodes.inboxes(sent), strict=False))
 
     def _find_received(self, ends: StateSet, inbox: Mail) -> StateSet:
         return self.nodes.intern(NOTHING.union(*[self._members(end, inbox) for end in ends]))

@@ -76,13 +76,15 @@ def _round_before(search: PlainSearchInRounds, choice: Sequence[int]) -> list[_P
         return local in members or any(local in nodes.stands_for(one) for one in lower)
 
     # The origin of the earliest state was found even earlier, so the way back has no cycle.
-    begun = next(one for state, one in search.came_from.items() if all(map(has, state, choice)))
+    begun = next(
+        one for state, one in search.came_from.items() if all(map(has, state, choice, strict=False))
+    )
     if begun is None:
         return []
     sent = next(
         tuple([mail for mail, _ in groups])
         for groups in product(*(nodes.play(starts).ends.items() for starts in begun))
-        if all(map(has, search.deliver(groups), choice))
+        if all(map(has, search.deliver(groups), choice, strict=False))
     )
     return [
         next(

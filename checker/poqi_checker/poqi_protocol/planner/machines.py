@@ -161,7 +161,7 @@ class Machines:
         keep: Keep | None,
         *,
         are_fixed: bool,
-    ) -> Generator[InstanceResult, None, None]:
+    ) -> Generator[InstanceResult]:
         """Do as :func:`.workers.results_in_order`, for a search of ``question`` that pickles.
 
         If no digest can show that a worker gives the same results, this process searches.
@@ -184,7 +184,7 @@ class Machines:
         seconds = budget(1).seconds
         deadline = None if seconds is None else time.monotonic() + seconds + _GRACE
 
-        def attempt(numbers: Iterator[int], workers: int) -> Generator[SearchedChunk, None, None]:
+        def attempt(numbers: Iterator[int], workers: int) -> Generator[SearchedChunk]:
             task = _Task(uuid4().hex, code, pickled, workers, self._mebibytes, self.line)
             # After a lack of memory, all that run at once may be on one machine.
             at_once = workers + _QUEUED if workers == most else workers
@@ -195,13 +195,13 @@ class Machines:
 
     def _search(
         self,
-        task: "_Task",
-        jobs: Iterator["_Job"],
+        task: _Task,
+        jobs: Iterator[_Job],
         at_once: int,
         budget: Callable[[int], Budget],
         deadline: float | None,
-        news: "_News",
-    ) -> Generator[SearchedChunk, None, None]:
+        news: _News,
+    ) -> Generator[SearchedChunk]:
         """Submit ``jobs``, and yield each chunk in its turn; cancel the rest at the end."""
         submitted: deque[_Job] = deque()
         running: dict[Future[bytes], _Job] = {}
@@ -243,7 +243,7 @@ class Machines:
                 _load.cache_clear()
             news.hear(self.collect(), filter(Future.done, running))
 
-    def _goes_on(self, job: "_Job", news: "_News") -> bool:
+    def _goes_on(self, job: _Job, news: _News) -> bool:
         """Return whether a ``job`` whose future has ended must be submitted again."""
         if job.future.cancelled():
             return False

@@ -51,7 +51,7 @@ def within_small_bounds(
         for entry, result in zip(question.properties, found.results, strict=True)
     )
     others_shrunk = shrunk(question, replace(found, results=tuple(others)), budget).results
-    return replace(found, results=tuple(map(_shorter, found.results, others_shrunk)))
+    return replace(found, results=tuple(map(_shorter, found.results, others_shrunk, strict=False)))
 
 
 def shrunk_within_small_bounds(

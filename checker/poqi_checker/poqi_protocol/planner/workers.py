@@ -43,13 +43,11 @@ class SearchedChunk(NamedTuple):
     ceiling: int | None = None
 
 
-Attempt: TypeAlias = Callable[[Iterator[int], int], Generator[SearchedChunk | None, None, None]]
+Attempt: TypeAlias = Callable[[Iterator[int], int], Generator[SearchedChunk | None]]
 """A function that searches the numbered chunks with so many workers; None is a killed worker."""
 
 
-def results_that_fit(
-    chunks: int, attempt: Attempt, workers: int
-) -> Generator[InstanceResult, None, None]:
+def results_that_fit(chunks: int, attempt: Attempt, workers: int) -> Generator[InstanceResult]:
     """Yield the results of so many ``chunks``; repeat one that loses its worker, or lacks memory.
 
     Nobody knows beforehand what a chunk needs.  So if its share of the memory is too small, the
@@ -88,7 +86,7 @@ def results_in_order(
     workers: int,
     tell: Callable[[WorkerProgress], None],
     keep: Keep | None = None,
-) -> Generator[InstanceResult, None, None]:
+) -> Generator[InstanceResult]:
     """Yield the results of ``search`` for each chunk; closing the generator stops the workers.
 
     The workers are forked, so they see ``search`` as it is at the first result, and it need not be
@@ -117,7 +115,7 @@ def results_in_order(
                 hear(result)
                 yield result
 
-    def attempt(some: Iterator[int], processes: int) -> Generator[SearchedChunk | None, None, None]:
+    def attempt(some: Iterator[int], processes: int) -> Generator[SearchedChunk | None]:
         if processes < 2:
             return (SearchedChunk([*search_here([chunks[index]])], 1) for index in some)
         progress = SharedProgress(processes)

@@ -105,7 +105,7 @@ class TimedInvariant:
     of_node: Function = _nothing
     of_all: Function = _nothing
     of_sent: Function = _nothing
-    given: Sequence["TimedInvariant"] = ()
+    given: Sequence[TimedInvariant] = ()
     named: Sequence[z3.ExprRef] = ()
     finds_honest: bool = False
 

@@ -57,17 +57,17 @@ class _Term:
 
     term: z3.ArithRef
 
-    def __add__(self, other: "_Term") -> "_Term":
+    def __add__(self, other: _Term) -> _Term:
         return _Term(self.term + other.term)
 
-    def __sub__(self, other: "_Term | int") -> "_Term":
+    def __sub__(self, other: _Term | int) -> _Term:
         return _Term(self.term - (other if isinstance(other, int) else other.term))
 
-    def __floordiv__(self, other: int) -> "_Term":
+    def __floordiv__(self, other: int) -> _Term:
         assert other > 0, "z3 rounds down only if the divisor is positive"
         return _Term(self.term / other)
 
-    def __abs__(self) -> "_Term":
+    def __abs__(self) -> _Term:
         return _Term(z3.If(self.term < 0, -self.term, self.term))
 
 

@@ -110,7 +110,7 @@ class State:
     def __getitem__(self, name: str) -> Function:
         return self._functions[name]
 
-    def changed(self, functions: Mapping[str, Function]) -> "State":
+    def changed(self, functions: Mapping[str, Function]) -> State:
         """Return this state with other values for some functions."""
         return State({**self._functions, **functions})
 

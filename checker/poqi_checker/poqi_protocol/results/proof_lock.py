@@ -46,7 +46,7 @@ def _take(file: BinaryIO) -> bool:
     try:
         # Unlike flock, this lock is not inherited by forked workers, which could outlive the proof.
         fcntl.lockf(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
-    except (BlockingIOError, PermissionError):
+    except BlockingIOError, PermissionError:
         return False
     file.truncate(0)
     file.write(str(os.getpid()).encode())
@@ -58,5 +58,5 @@ def _is_holder_suspended(file: BinaryIO) -> bool:
     file.seek(0)
     try:
         return bool(psutil.Process(int(file.read())).status() == psutil.STATUS_STOPPED)
-    except (ValueError, psutil.Error):  # It has not written its number yet, or has just ended.
+    except ValueError, psutil.Error:  # It has not written its number yet, or has just ended.
         return False

@@ -90,7 +90,7 @@ class _Place(NamedTuple):
     case: str
 
     @staticmethod
-    def of(task: str, instance: Instance) -> "_Place":
+    def of(task: str, instance: Instance) -> _Place:
         return _Place(task, _name_case(instance.predicted))
 
 
@@ -168,7 +168,7 @@ class CaseFolder:
         try:
             content = json.loads(file.read_bytes())
             is_numbered = isinstance(content["format"], int)
-        except (OSError, ValueError, LookupError, TypeError, RecursionError):
+        except OSError, ValueError, LookupError, TypeError, RecursionError:
             return False
         if is_numbered and (reason := why_unreadable(content, FORMAT)):
             raise self._refusal(f"has {file.name}, which cannot be read: {reason}")
@@ -184,7 +184,7 @@ class CaseFolder:
             self._saved |= {
                 _Place(one["task"], one["case"]): (file, json.dumps(one["result"])) for one in cases
             }
-        except (LookupError, TypeError):
+        except LookupError, TypeError:
             return False
         return True
 

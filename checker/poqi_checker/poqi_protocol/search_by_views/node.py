@@ -57,7 +57,7 @@ class Guard(NamedTuple):
     from_primary: bool = False
     others: int = 0
 
-    def is_met_by(self, other: "Guard") -> bool:
+    def is_met_by(self, other: Guard) -> bool:
         """Return whether the guard ``other`` implies this guard."""
         return self.content is None or (
             self.content == other.content
@@ -162,7 +162,7 @@ class Role:
     edges: tuple[tuple[RoleEdge, ...], ...]
     simulations: frozenset[tuple[int, int]]
 
-    def relabelled(self, own: Label) -> "Role":
+    def relabelled(self, own: Label) -> Role:
         """Convert the automaton for prediction 0 to the one for ``own``, by swapping the labels.
 
         The swap is sound because the protocol only compares labels.

@@ -114,7 +114,7 @@ class _Replay:
             if self._perform(pending) or self._deliver_planned(node):
                 return True
 
-    def _possible(self, delivery: Delivery) -> "_Now":
+    def _possible(self, delivery: Delivery) -> _Now:
         """Return whether ``delivery`` can take effect now, later or never."""
         state = self._execution.states[delivery.node]
         if (

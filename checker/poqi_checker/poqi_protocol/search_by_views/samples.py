@@ -115,7 +115,7 @@ class SeveralSamplesViews:
         self.transitions = 0
         """The number of transitions tried, each from a search state through one view."""
 
-    def searches(self, watched: int = 2) -> Iterator["SeveralSamplesSearch"]:
+    def searches(self, watched: int = 2) -> Iterator[SeveralSamplesSearch]:
         """Yield a search for each choice of ``watched`` honest nodes, or of all if there are fewer.
 
         A property concerns at most two nodes.
@@ -123,7 +123,7 @@ class SeveralSamplesViews:
         honest = self._instance.honest
         return map(self.watching, combinations(honest, min(watched, len(honest))))
 
-    def watching(self, nodes: Collection[int]) -> "SeveralSamplesSearch":
+    def watching(self, nodes: Collection[int]) -> SeveralSamplesSearch:
         """Return a search that records everything that ``nodes`` do."""
         return SeveralSamplesSearch(self, self._instance, self._table, nodes)
 

@@ -393,7 +393,7 @@ def uncovered(
         # Sorting by rank puts a state after those that cover it, unless the covering is mutual.
         for _, parts, state in sorted(group, key=itemgetter(0)):
             check_budget()
-            if not any(all(map(covers, other, parts)) for other in known):
+            if not any(all(map(covers, other, parts, strict=False)) for other in known):
                 known[parts] = state
         kept += known.values()
     return kept

@@ -198,7 +198,7 @@ class ExploredView:
         """Equal for the views that share one search."""
         self._begin()
 
-    def restarted_with(self, participants: Participants) -> "ExploredView":
+    def restarted_with(self, participants: Participants) -> ExploredView:
         """Explore this view again from another start state, and return the result as a copy.
 
         ``participants`` must describe the same nodes as ``self.participants``.  The only allowed
@@ -266,7 +266,7 @@ class ExploredView:
         parts.append(self._first_moves)
         return tuple(move for moves in reversed(parts) for move in moves)
 
-    def _explore(self, first: State) -> "_Explored":
+    def _explore(self, first: State) -> _Explored:
         came_from: dict[State, tuple[State, tuple[ViewMove, ...]]] = {}
         queue, seen, transitions = [first], {first}, 0
         results: dict[tuple[tuple[Options, ...], ...], ViewResult] = {}

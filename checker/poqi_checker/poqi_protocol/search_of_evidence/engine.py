@@ -101,7 +101,7 @@ class EvidenceEngine:
         self._holding: dict[tuple[Instance, tuple[Property, ...]], dict[str, Finding]] = {}
         self._outcomes = KnownOutcomes()
 
-    def copy(self) -> "EvidenceEngine":
+    def copy(self) -> EvidenceEngine:
         """Return an engine that knows the same, and keeps its further searches to itself."""
         other = EvidenceEngine()
         other._known = dict(self._known)

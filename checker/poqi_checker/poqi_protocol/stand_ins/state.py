@@ -58,7 +58,7 @@ class StandIn(_WithFields):
         bind = getattr(type(member), "__get__", None)
         return cast("Hashable", member if bind is None else bind(member, self, self._kind))
 
-    def _replace(self, **fields: Hashable) -> "StandIn":
+    def _replace(self, **fields: Hashable) -> StandIn:
         other = StandIn(self._kind, self._read, self._written | fields)
         other._fields_so_far = self._fields_so_far | fields
         return other

@@ -155,7 +155,7 @@ class StepMemory:
             ((writes, said),) = self._call(get, event)
             same = apply_writes(state, writes.items()) if writes else state
             is_seen = said == outputs and (same is after or same == after)
-        except (UnsupportedError, Exception):
+        except UnsupportedError, Exception:
             is_seen = False
         if not is_seen:
             read, real = set(_EVERY_PLACE), flatten(after)
@@ -206,7 +206,7 @@ class StepMemory:
 
         try:
             results = self._call(get, event)
-        except (_ReadsMoreError, UnsupportedError, Exception):
+        except _ReadsMoreError, UnsupportedError, Exception:
             return False
         if any(writes or results_in(outputs) for writes, outputs in results):
             return False

@@ -190,7 +190,7 @@ def _parts_of(
         labels = [_class(label) for label in np.atleast_1d(as_cells(answer["labels"])).tolist()]
         stated = answer.get("scores")
         scores = None if stated is None else np.atleast_1d(as_cells(stated).astype(np.float64))
-    except (ValueError, TypeError, OverflowError):
+    except ValueError, TypeError, OverflowError:
         raise ValueError(f"has boxes or scores that are not numbers; {_EXPECTED}") from None
     if edges.size != 4 * len(labels) or (edges.size and edges.shape[-1] != 4):
         raise ValueError(

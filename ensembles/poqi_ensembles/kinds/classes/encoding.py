@@ -281,7 +281,7 @@ def _probabilities(
     read: Mapping[str, tuple[ModelAnswers, ScoreKind]],
     classes: ClassAxis,
     votes: Indices,
-    samples: "Indices | slice[int | None, int | None, None]",
+    samples: Indices | slice[int | None, int | None, None],
 ) -> NDArray[np.float64]:
     """Compute the probabilities of all models for some samples.
 

@@ -150,7 +150,7 @@ def label_by_simulation(
     decided = np.empty((len(METHODS), len(honest), reading.samples), dtype=np.int64)
     aggregating = 0.0
 
-    def aggregate(here: "slice[int, int, None]", lies: Floats) -> None:
+    def aggregate(here: slice[int, int, None], lies: Floats) -> None:
         nonlocal aggregating
         started, own = perf_counter(), scores.vectors[running, here].astype(np.float64, copy=False)
         if not deceives:  # All nodes have received the same outputs.

@@ -190,7 +190,7 @@ def _in_own_classes(
 ) -> tuple[dict[str, int], tuple[Hashable, ...]]:
     """Number the classes that occur in the votes; return text -> number, and the names."""
     answering = [own for own in said.values() if own]
-    if most(all(map(_is_class_number, own, own.values())) for own in answering):
+    if most(all(map(_is_class_number, own, own.values(), strict=False)) for own in answering):
         return _as_numbers(models, said, complaints), ()
     _check_common_names(models, said, complaints)
     usable = {one.name: said[one.name] for one in complaints.usable(models)}
@@ -378,7 +378,7 @@ def common_classes(
     elif are_positions and not given and by_index is None:
         complaints.warn_of_names(named, "classes", order.texts)
 
-    names = tuple(given) or tuple(map(spellings.get, order.texts, order.texts))
+    names = tuple(given) or tuple(map(spellings.get, order.texts, order.texts, strict=False))
     order = _in_given_order(order, given, width)
     size = len(order.texts) or width
     columns = _columns_in_order(models, own, order, size, complaints)

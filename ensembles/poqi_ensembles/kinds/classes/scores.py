@@ -203,7 +203,7 @@ def _with_two_classes(rows: AnyArray, kind: ScoreKind) -> AnyArray:
 
 def as_probabilities(
     scores: AnyArray, kind: ScoreKind, *, keeps: bool = False
-) -> Iterator[tuple["slice[int, int, None]", NDArray[np.float64]]]:
+) -> Iterator[tuple[slice[int, int, None], NDArray[np.float64]]]:
     """Convert scores to probabilities that sum to 1 in each valid row.
 
     With ``keeps``, probabilities that sum to 1 but for rounding stay as they are.

@@ -85,7 +85,7 @@ def _key_of_part(formula: str) -> str:
     tokens = _TOKEN.findall(formula)
     try:
         values = [_written(_Evaluation(tokens, sign).whole()) for sign in (1, -1)]
-    except (ValueError, ArithmeticError, RecursionError):
+    except ValueError, ArithmeticError, RecursionError:
         return " ".join(tokens)
     return "|".join(dict.fromkeys(values))
 

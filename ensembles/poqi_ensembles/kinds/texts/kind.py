@@ -157,7 +157,7 @@ def _options_named(
 ) -> list[_Column]:
     """Return the option that each text names, among the ``lists`` of its question."""
     chosen = cache(lambda text, among: text and match(text, [*among]))
-    return [[*map(chosen, column, lists)] for column in columns]
+    return [[*map(chosen, column, lists, strict=False)] for column in columns]
 
 
 def _answers_stated(columns: list[_Column], text_type: str | None) -> list[_Column]:

@@ -215,7 +215,7 @@ class CalledModel(AnsweringModel):
             same = keys if {*(names or fields)} == {*fields} else ()
             keys = inputs.frame.keys(names or fields, same, as_written=as_written)[: len(inputs)]
             if are_records and not names:  # A frame hides which fields a record lacks.
-                keys = hashes_of(map(bytes.__add__, keys, hashes))
+                keys = hashes_of(map(bytes.__add__, keys, hashes, strict=False))
         elif isinstance(inputs.cells[0], list | tuple | dict) and self.features().is_estimator:
             keys = [hash_of(["row", content.hex()]) for content in keys]
         parts = inputs.parts

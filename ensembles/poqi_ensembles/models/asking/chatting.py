@@ -48,7 +48,7 @@ class ChatModel(AnsweringModel):
         self._has_asked = False
 
     @cached_property
-    def _client(self) -> "ChatClient":
+    def _client(self) -> ChatClient:
         with naming_model(str(self._given)):
             from poqi_ensembles.models.servers.chat import client_for  # Only servers need msgspec.
 
@@ -130,7 +130,7 @@ class ChatModel(AnsweringModel):
             if not self._authors.own:
                 self._ask_alone(position)
 
-    def _receive(self, position: int, reply: "ChatReply | ValueError") -> None:
+    def _receive(self, position: int, reply: ChatReply | ValueError) -> None:
         """Store a reply, or note why there is none."""
         self._has_asked = True
         self._streak.note_result(position, reply if isinstance(reply, ValueError) else None)
@@ -179,7 +179,7 @@ class ChatModel(AnsweringModel):
         return super()._save()
 
 
-def _may_pass(reply: "ChatReply | ValueError") -> bool:
+def _may_pass(reply: ChatReply | ValueError) -> bool:
     """Return whether an input is worth another turn at the end, when an outage may be over.
 
     A busy server has been waited for until the deadline already.

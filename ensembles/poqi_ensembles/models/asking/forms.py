@@ -77,7 +77,7 @@ class CallInputs(NamedTuple):
         arguments = tuple(map(collated, zip(*self.source, strict=True)))
         return NetworkCall(arguments, cast("Mapping[str, object]", collated(self.spare)))
 
-    def prepare_images(self, prepare: Callable[[object], object]) -> "CallInputs":
+    def prepare_images(self, prepare: Callable[[object], object]) -> CallInputs:
         """Return the same inputs, with the image of each prepared."""
         if not isinstance(self.source, WholeBatch):
             source = [

@@ -60,7 +60,7 @@ class _Rows(NamedTuple):
     keys: list[bytes]
 
     @classmethod
-    def of(cls, arrays: Mapping[str, AnyArray]) -> "_Rows":
+    def of(cls, arrays: Mapping[str, AnyArray]) -> _Rows:
         truth = arrays["truth"].tolist() if "truth" in arrays else []
         return cls(arrays["samples"].tolist(), truth, hashes_in(arrays), keys_in(arrays))
 
@@ -259,7 +259,7 @@ def read_outputs(path: Path) -> tuple[Note, dict[str, AnyArray]]:
             arrays = {**file}
         note = note_in(arrays)
         is_ours = "model" in note and "hashes" in arrays
-    except (OSError, ValueError, KeyError, TypeError, EOFError, BadZipFile):
+    except OSError, ValueError, KeyError, TypeError, EOFError, BadZipFile:
         is_ours = False
     if not is_ours:
         raise DataError(

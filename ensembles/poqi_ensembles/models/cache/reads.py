@@ -103,7 +103,7 @@ class Reads:
         if path not in self.files and not is_device and not is_python:
             self.files[path] = _status(Path(path))
 
-    def update(self, other: "Reads") -> None:
+    def update(self, other: Reads) -> None:
         """Add what another model has read."""
         self.files = other.files | self.files
         self.written |= other.written
@@ -309,13 +309,13 @@ def _install_hooks() -> None:
     kind = type(os.environ)
     get, names = kind.__getitem__, kind.__iter__
 
-    def watched_get(environment: "os._Environ[str]", name: str) -> str:
+    def watched_get(environment: os._Environ[str], name: str) -> str:
         # items() comes here for each variable, but watched_names has judged that.
         if _watchers and sys._getframe(1).f_code.co_name not in ("__iter__", "copy"):
             _note_variables([os.fsdecode(name)])
         return get(environment, name)
 
-    def watched_names(environment: "os._Environ[str]") -> Iterator[str]:
+    def watched_names(environment: os._Environ[str]) -> Iterator[str]:
         if _watchers and _is_on_purpose():
             files = (frame.f_code.co_filename for frame in _frames())
             caller = next((file for file in files if not file.startswith("<frozen")), "")

@@ -81,7 +81,7 @@ class LoaderPass:
             has_several = self._has_indices and is_array(self._drawn[step])
             yield OwnBatch(item) if has_several or _is_batch(item) else [self._item_of(item)]
 
-    def _choose_readings(self, steps: Iterable["_Step"]) -> Iterator[list[Item] | OwnBatch]:
+    def _choose_readings(self, steps: Iterable[_Step]) -> Iterator[list[Item] | OwnBatch]:
         """Tell by the first step whether ``__getitems__`` gives items, or the parts of a batch."""
         are_parts = False
         for number, step in enumerate(steps):

@@ -322,7 +322,7 @@ def _unchanged_items(
     firsts = [item.parts[0] for item in items]
     if form_of([*rows]) != form_of(firsts) or not isinstance(firsts[0], np.ndarray):
         return None
-    if not all(map(np.array_equal, rows, cast("list[np.typing.ArrayLike]", firsts))):
+    if not all(map(np.array_equal, rows, cast("list[np.typing.ArrayLike]", firsts), strict=False)):
         return None
     # A collation that has stacked Pillow images has made the loop run.
     keeps_pictures = isinstance(inputs, list | tuple)

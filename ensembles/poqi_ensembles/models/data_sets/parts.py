@@ -29,7 +29,7 @@ class ItemPart:
     text: str
     key: str = ""
 
-    def select(self, key: object) -> "ItemPart":
+    def select(self, key: object) -> ItemPart:
         """Return the part under a key of this dict."""
         return ItemPart(f"{self.text}[{key!r}]", str(key))
 

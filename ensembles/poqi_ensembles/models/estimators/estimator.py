@@ -136,7 +136,7 @@ class _Estimator:
             return names
         return ColumnFinder(labels_of(inputs.given)).labels(names)
 
-    def _table_of(self, frame: "InputFrame | None", fields: Sequence[str] | None) -> "FeatureTable":
+    def _table_of(self, frame: InputFrame | None, fields: Sequence[str] | None) -> FeatureTable:
         from poqi_ensembles.models.estimators.features import (
             FeatureTable,  # Only frames need pandas.
         )

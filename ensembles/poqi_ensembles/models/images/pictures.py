@@ -97,18 +97,18 @@ def pixels_in(
                 return np.asarray(high << 8 | _low_bytes(image).astype(np.uint16), np.uint16)
     except UnidentifiedImageError:
         raise NoPictureError("it is not an image that Pillow reads") from None
-    except (Image.DecompressionBombError, Image.DecompressionBombWarning):
+    except Image.DecompressionBombError, Image.DecompressionBombWarning:
         raise ValueError(
             f"the image is too large; it may have up to {most_pixels:,} pixels, so make it "
             "smaller, for instance 2,000 pixels wide"
         ) from None
 
 
-def _has_deep_colours(image: "ImageFile") -> bool:
+def _has_deep_colours(image: ImageFile) -> bool:
     return bool(image.tile) and all(_DEEP_COLOURS.search(str(tile[3])) for tile in image.tile)
 
 
-def _low_bytes(image: "ImageFile") -> Inputs:
+def _low_bytes(image: ImageFile) -> Inputs:
     """Read the low bytes of 16-bit colours.
 
     Pillow keeps only the high byte of each colour, so it is told that the two are swapped.
@@ -154,7 +154,7 @@ def with_pixels(inputs: object) -> object:
     return [_pixels_of(one) if isinstance(one, pillow.Image) else one for one in listed]
 
 
-def _pixels_of(image: "Picture", *, is_rgb: bool = False) -> Inputs:
+def _pixels_of(image: Picture, *, is_rgb: bool = False) -> Inputs:
     """Return the pixels of a picture, with the same data type for every version of Pillow."""
     from PIL import ImageOps
 
@@ -166,7 +166,7 @@ def _pixels_of(image: "Picture", *, is_rgb: bool = False) -> Inputs:
     return pixels.astype(pixels.dtype.newbyteorder("="), copy=False)
 
 
-def _as_seen(image: "Picture") -> "Picture":
+def _as_seen(image: Picture) -> Picture:
     """Convert a picture to the colours that a viewer shows, resolving a palette or CMYK to RGB.
 
     Raises:
@@ -184,7 +184,7 @@ def _as_seen(image: "Picture") -> "Picture":
     return image.convert("L" if image.mode == "1" else "RGB")
 
 
-def picture_of(pixels: object) -> "Picture":
+def picture_of(pixels: object) -> Picture:
     """Convert the pixels of a grey or coloured picture to RGB.
 
     Raises:

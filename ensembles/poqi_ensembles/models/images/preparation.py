@@ -101,7 +101,7 @@ class Preparation(NamedTuple):
         sides = pixels.shape[:2] if self.resize[1:] else (min(pixels.shape[:2]),)
         return all(new >= 2 * old for new, old in zip(self.resize, sides, strict=True))
 
-    def _cut(self, picture: "Picture") -> "Picture":
+    def _cut(self, picture: Picture) -> Picture:
         """Resize and crop a picture."""
         from PIL.Image import Resampling
 
@@ -265,7 +265,7 @@ def _white_in(pixels: AnyArray) -> int:
     return _WHITE if pixels.dtype == np.uint16 else 255
 
 
-def _eight_bits(pixels: AnyArray, *, is_grey: bool) -> "Picture":
+def _eight_bits(pixels: AnyArray, *, is_grey: bool) -> Picture:
     picture = picture_of(pixels)
     return picture.convert("L") if is_grey else picture
 

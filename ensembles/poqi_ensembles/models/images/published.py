@@ -20,14 +20,14 @@ _WRAPPERS = {
 """Class that passes its inputs on unchanged -> its attribute with the network."""
 
 
-def usual_steps_of(network: "Module") -> UsualSteps:
+def usual_steps_of(network: Module) -> UsualSteps:
     """Return the steps that a network of timm carries; any other does not know its own."""
     network = _unwrapped(network)
     known = getattr(network, "pretrained_cfg", None)
     return _of_timm(network) if isinstance(known, dict) and "input_size" in known else UsualSteps()
 
 
-def of_torchvision(transform: "ImageClassification") -> UsualSteps:
+def of_torchvision(transform: ImageClassification) -> UsualSteps:
     """Describe the transform of torchvision's published weights."""
     steps = Preparation(
         (*transform.resize_size,),
@@ -39,7 +39,7 @@ def of_torchvision(transform: "ImageClassification") -> UsualSteps:
     return UsualSteps(steps, transform, "torchvision", has_published_weights=True)
 
 
-def _of_timm(network: "Module") -> UsualSteps:
+def _of_timm(network: Module) -> UsualSteps:
     from timm.data import create_transform, resolve_model_data_config
 
     known = resolve_model_data_config(network)
@@ -56,7 +56,7 @@ def _of_timm(network: "Module") -> UsualSteps:
     return UsualSteps(steps, create_transform(**known), "timm", own_resize)
 
 
-def _unwrapped(network: "Module") -> "Module":
+def _unwrapped(network: Module) -> Module:
     """Return the network inside wrappers that do not change its inputs."""
     from torch.nn import Sequential
 

@@ -137,7 +137,7 @@ def _joined(parts: Mapping[Path, InputSet]) -> InputSet:
     )
 
 
-def _joined_frame(frames: Sequence["InputFrame | None"]) -> "InputFrame | None":
+def _joined_frame(frames: Sequence[InputFrame | None]) -> InputFrame | None:
     if None in frames:
         return None
     from poqi_ensembles.models.tabular.frames import joined_frames

@@ -78,14 +78,14 @@ class ChosenWeights(NamedTuple):
 class _Skipped:
     """Stand-in for an object beside the weights, which is not needed and so is never built."""
 
-    def __new__(cls, *_: object) -> "_Skipped":
+    def __new__(cls, *_: object) -> _Skipped:
         return super().__new__(cls)
 
     def __setstate__(self, _: object) -> None:
         pass
 
 
-def _plain_dict(*_: object) -> "OrderedDict[object, object]":
+def _plain_dict(*_: object) -> OrderedDict[object, object]:
     return OrderedDict()
 
 

@@ -272,7 +272,7 @@ def configuration_in(folder: Path) -> Mapping[str, object]:
     """
     try:
         return {**json.loads((folder / _CONFIGURATION).read_bytes())}
-    except (OSError, ValueError, TypeError):
+    except OSError, ValueError, TypeError:
         raise ModelLoadError(
             f"{folder / _CONFIGURATION} is missing or damaged; save_pretrained writes it"
         ) from None

@@ -32,11 +32,11 @@ _OF_TRAINING = re.compile(r"loss|criteri|metric|accuracy|n_averaged|teacher|stud
 class TrainedNetwork(NamedTuple):
     """A network with its weights; ``choice`` is that of :class:`.ChosenWeights`."""
 
-    network: "Module"
+    network: Module
     choice: str = ""
 
 
-def load_checkpoint(file: str, network_for: Callable[[Weights], "Module"]) -> TrainedNetwork:
+def load_checkpoint(file: str, network_for: Callable[[Weights], Module]) -> TrainedNetwork:
     """Give a network all its weights: those of the file, or else those under one prefix.
 
     ``network_for`` returns the network for some weights, which can tell its number of classes.
@@ -59,7 +59,7 @@ def load_checkpoint(file: str, network_for: Callable[[Weights], "Module"]) -> Tr
 
 
 def _load_set(
-    file: str, chosen: ChosenWeights, network_for: Callable[[Weights], "Module"]
+    file: str, chosen: ChosenWeights, network_for: Callable[[Weights], Module]
 ) -> TrainedNetwork:
     prefix, state = "", chosen.state
     # Under two usual wrappers, each weight would be loaded twice.
@@ -83,14 +83,14 @@ def _list_left_out(state: Weights, used: Collection[str], prefix: str) -> list[s
     return [name for name in beside if not _OF_TRAINING.search(own_names[name])]
 
 
-def _match_names(network: "Module", state: Weights) -> dict[str, str]:
+def _match_names(network: Module, state: Weights) -> dict[str, str]:
     """Return the name of each weight in the network -> its name in ``state``."""
     names = network.state_dict().keys()
     own = {} if state.keys() == names else {without_wrappers(name): name for name in names}
     return {own.get(without_wrappers(name), name): name for name in state}
 
 
-def _load(network: "Module", state: Weights) -> str | None:
+def _load(network: Module, state: Weights) -> str | None:
     """Load the weights; return why they do not fit, or None if they do."""
     if state.keys() != network.state_dict().keys():
         state = {own: state[name] for own, name in _match_names(network, state).items()}
@@ -117,9 +117,7 @@ def _select(state: Weights, prefix: str) -> Weights:
     return selected
 
 
-def _find_prefix(
-    file: str, chosen: ChosenWeights, network_for: Callable[[Weights], "Module"]
-) -> str:
+def _find_prefix(file: str, chosen: ChosenWeights, network_for: Callable[[Weights], Module]) -> str:
     """Return the one prefix under which the weights fit.
 
     Raises:
@@ -149,7 +147,7 @@ def _find_prefix(
     return fitting[0]
 
 
-def _list_candidates(network: "Module", state: Weights) -> list[str]:
+def _list_candidates(network: Module, state: Weights) -> list[str]:
     """Return the prefixes that stand before names of the network; those with the most first."""
     own = {*map(without_wrappers, network.state_dict())}
     counts = Counter(

@@ -41,12 +41,12 @@ if TYPE_CHECKING:
     from torch.nn import Module
 
 
-def is_network(given: object) -> TypeGuard["Module"]:
+def is_network(given: object) -> TypeGuard[Module]:
     """Return whether an object is an ``nn.Module``, without importing torch."""
     return "torch.nn" in sys.modules and isinstance(given, sys.modules["torch.nn"].Module)
 
 
-def torch_device(name: str | None) -> "torch.device":
+def torch_device(name: str | None) -> torch.device:
     """Return the device that the user has named; by default a GPU, if there is one.
 
     Raises:
@@ -131,7 +131,7 @@ def _load_architecture(name: str, file: str) -> TrainedNetwork:
     # The last weight of each architecture has a number for each class.
     last, usual_bias = build(name).state_dict().popitem()
 
-    def network_for(state: Weights) -> "Module":
+    def network_for(state: Weights) -> Module:
         bias = next((state[key] for key in state if without_wrappers(key) == last), usual_bias)
         is_usual = bias.shape == usual_bias.shape
         return cast("Module", build(name) if is_usual else build(name, num_classes=len(bias)))
@@ -164,7 +164,7 @@ def model_of_trained(
 
 
 def model_of_network(
-    network: "Module", address: ModelAddress, options: RunOptions, usual: UsualSteps | None = None
+    network: Module, address: ModelAddress, options: RunOptions, usual: UsualSteps | None = None
 ) -> LoadedModel:
     """Run a network in evaluation mode; the user's own object stays as it is.
 
@@ -199,7 +199,7 @@ def model_of_network(
             raise ValueError("the model returns a tuple; call it in a function that picks one")
         return getattr(said, "logits", said)
 
-    def run_tensor(batch: "torch.Tensor") -> object:
+    def run_tensor(batch: torch.Tensor) -> object:
         return _in_batches_of(batch_size, batch, run) if batch_size else run(batch)
 
     def classify(inputs: InputBatch) -> object:
@@ -246,7 +246,7 @@ def model_of_network(
 
 
 @contextmanager
-def _evaluating(network: "Module") -> Iterator[None]:
+def _evaluating(network: Module) -> Iterator[None]:
     """Keep a network in evaluation mode during a ``with`` block."""
     modes = [(layer, layer.training) for layer in network.modules() if hasattr(layer, "training")]
     try:
@@ -303,7 +303,7 @@ class _Colours:
         return said
 
 
-def _fixed_batch_size(network: "Module") -> int:
+def _fixed_batch_size(network: Module) -> int:
     """Return the only batch size that an exported program takes; 0 if it takes any."""
     from torch.fx import GraphModule
 
@@ -313,7 +313,7 @@ def _fixed_batch_size(network: "Module") -> int:
     return size if isinstance(size, int) else 0
 
 
-def _in_batches_of(size: int, batch: "torch.Tensor", run: Callable[[object], object]) -> object:
+def _in_batches_of(size: int, batch: torch.Tensor, run: Callable[[object], object]) -> object:
     """Run a network on parts of exactly this size; the last is filled up with its last input."""
     import torch
 
@@ -325,10 +325,10 @@ def _in_batches_of(size: int, batch: "torch.Tensor", run: Callable[[object], obj
 
 
 def _by_shape(
-    tensors: "list[torch.Tensor]",
-    run: "Callable[[torch.Tensor], object]",
-    device: "torch.device",
-    dtype: "torch.dtype",
+    tensors: list[torch.Tensor],
+    run: Callable[[torch.Tensor], object],
+    device: torch.device,
+    dtype: torch.dtype,
 ) -> object:
     """Run a network on a batch for each shape, and return its answers in the given order."""
     import torch

@@ -169,12 +169,12 @@ def load_chat(model: str, options: RunOptions) -> LoadedModel:
     return LoadedModel(answer, kind="texts")
 
 
-def _warn_of(client: "ChatClient", model: str) -> None:
+def _warn_of(client: ChatClient, model: str) -> None:
     for warning in client.warnings():
         warn(f"{model}: {warning}", stacklevel=3)
 
 
-def client_for(model: str, options: RunOptions) -> "ChatClient":
+def client_for(model: str, options: RunOptions) -> ChatClient:
     """Return the client for ``chat:NAME@ADDRESS``.
 
     Raises:

@@ -225,7 +225,7 @@ def _status_of_failure(reply: HttpReply) -> int | None:
         document = json.loads(reply.body)
         first_choice = (document.get("choices") or [{}])[0]
         error = document.get("error") or first_choice.get("error")
-    except (ValueError, AttributeError, LookupError, TypeError):
+    except ValueError, AttributeError, LookupError, TypeError:
         return None  # Whoever reads the reply will say what is wrong with it.
     if not error:
         return None
@@ -256,7 +256,7 @@ def _lacks_credit(words: str) -> bool:
     try:
         error = json.loads(words)["error"]
         return "insufficient_quota" in (error.get("code"), error.get("type"))
-    except (ValueError, AttributeError, LookupError, TypeError):
+    except ValueError, AttributeError, LookupError, TypeError:
         return False
 
 

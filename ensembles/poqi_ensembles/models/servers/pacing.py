@@ -46,7 +46,7 @@ class RequestedPause:
             if (ends := monotonic() + seconds) > self._ends:
                 self._ends, self._reason = ends, reason
 
-    def wait(self, deadline: "Deadline") -> None:
+    def wait(self, deadline: Deadline) -> None:
         """Sleep until the pause is over.
 
         Raises:

@@ -33,7 +33,7 @@ class NumberColumn(Sequence[object]):
     cells: AnyArray
 
     @classmethod
-    def of(cls, cells: AnyArray) -> "NumberColumn":
+    def of(cls, cells: AnyArray) -> NumberColumn:
         """Copy a flat array, into a type that ``memoryview`` can read."""
         dtype = np.dtype(np.float32) if cells.dtype.char == "e" else cells.dtype.newbyteorder("=")
         return cls(np.array(cells, dtype))

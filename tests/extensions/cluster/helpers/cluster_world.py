@@ -114,7 +114,7 @@ class SteadyTimer:
 class LabService(Service):
     """Node whose messages to other nodes go through :meth:`Lab.send`, which can hold them back."""
 
-    def __init__(self, lab: "Lab", number: int, folder: Path) -> None:
+    def __init__(self, lab: Lab, number: int, folder: Path) -> None:
         self._lab, self._number = lab, number
         super().__init__(folder, lab.models[number])
 

@@ -161,7 +161,7 @@ class Network:
 class _Link(NamedTuple):
     """An open connection to the other ``end``, with the keys of its ``transfers`` in progress."""
 
-    end: "_Connections"
+    end: _Connections
     transfers: set
 
 

@@ -93,7 +93,9 @@ def test_wrong_sizes_do_not_move_labels_to_other_inputs(tmp_path: Path) -> None:
         possess(lab.nodes[0])
         waiting = [asyncio.create_task(lab.ask(*labels, at=1)) for labels in asked]
         await lab.until(lambda: all(len(node._requests) == 3 for node in lab.nodes.values()))
-        lab.nodes[0]._send_frame(batch_of(lab.nodes[0], *map(BatchPart, names, (2, 2, 1))))
+        lab.nodes[0]._send_frame(
+            batch_of(lab.nodes[0], *map(BatchPart, names, (2, 2, 1), strict=False))
+        )
         await asyncio.gather(*waiting)
 
     run_lab(tmp_path, scenario)
