@@ -12,7 +12,6 @@ from collections.abc import Callable
 from functools import partial
 from itertools import combinations, product
 from time import perf_counter, process_time
-from typing import TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -26,7 +25,6 @@ from poqi_runner.paper.outputs import read_outputs, shipped_outputs
 
 Scores = NDArray[np.float64]
 Labels = NDArray[np.int64]
-Result = TypeVar("Result")
 
 OUTPUTS = read_outputs(shipped_outputs("cifar10"))
 CLASSES = np.eye(OUTPUTS.vectors.shape[2])
@@ -166,7 +164,7 @@ def time_certificates() -> None:
         )
 
 
-def timed(name: str, work: Callable[[], Result]) -> tuple[Result, float]:
+def timed[Result](name: str, work: Callable[[], Result]) -> tuple[Result, float]:
     """Print the seconds that ``work`` takes; return its result and its CPU seconds."""
     began, used = perf_counter(), sum(os.times()[:4])
     result = work()

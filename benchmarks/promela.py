@@ -6,11 +6,10 @@ messages the node has sent, and a transition is enabled once the messages that i
 The model therefore has the same global states and transitions as the checker.
 """
 
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 
 from poqi_checker.engine.transition_table import Automaton, Edge
-from poqi_checker.system import Event, Message, Seen, Shown, State
 
 _MOST_MESSAGES = 64
 """Maximum number of distinct messages, as each takes one bit of a machine word."""
@@ -31,7 +30,7 @@ class Model:
     tables: str
 
 
-def model_of(
+def model_of[State: Hashable, Event: Hashable, Message: Hashable, Shown: Hashable, Seen: Hashable](
     automata: Sequence[Automaton[State, Event, Message, Shown, Seen]],
     filled: Sequence[Sequence[Sequence[Edge]]],
 ) -> Model:
@@ -101,7 +100,9 @@ def model_of(
     return Model("\n".join(lines) + "\n", tables)
 
 
-def _initial(automaton: Automaton[State, Event, Message, Shown, Seen]) -> int:
+def _initial[State: Hashable, Event: Hashable, Message: Hashable, Shown: Hashable, Seen: Hashable](
+    automaton: Automaton[State, Event, Message, Shown, Seen],
+) -> int:
     numbers = automaton.initial()
     if len(numbers) > 1:
         raise ValueError("the model takes one initial state a process")

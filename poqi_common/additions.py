@@ -7,7 +7,6 @@ import re
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import islice
-from typing import TypeAlias
 from zipfile import BadZipFile, ZipFile
 
 from poqi_common.file_kinds import (
@@ -18,7 +17,7 @@ from poqi_common.file_kinds import (
     separator_of,
 )
 
-_Table: TypeAlias = Mapping[str, Sequence[str]]
+type _Table = Mapping[str, Sequence[str]]
 """Name of a column -> its cells as texts."""
 
 _TEXT = r"(?s).*"

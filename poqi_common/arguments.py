@@ -3,11 +3,8 @@
 import re
 from collections.abc import Sequence
 from shlex import quote
-from typing import TypeVar
 
 from poqi_common.errors import IN_COMMAND
-
-_Text = TypeVar("_Text", str, list[str])
 
 _FLAGS = {"faults": "-f", "properties": "--property", "readings": "--reading"}
 """Argument -> its flag, where that is spelled differently."""
@@ -18,7 +15,7 @@ def spell_flag(name: str) -> str:
     return _FLAGS.get(name, f"--{name.replace('_', '-')}")
 
 
-def spell_either(*, command: _Text, call: _Text) -> _Text:
+def spell_either[Text: (str, list[str])](*, command: Text, call: Text) -> Text:
     """Return the text for a command or that for a call, where more differs than a flag.
 
     Example:

@@ -11,7 +11,7 @@ from contextlib import contextmanager, suppress
 from functools import cache
 from pathlib import Path
 from types import CodeType, FrameType, FunctionType, MappingProxyType, ModuleType
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias
+from typing import TYPE_CHECKING, NamedTuple
 
 from poqi_common import source
 from poqi_common.core_edits import edited_rules, read_shipped_digests
@@ -33,7 +33,7 @@ class SourceLine(NamedTuple):
     line: int
 
 
-Follower: TypeAlias = Callable[[FrameType, str, object], None]
+type Follower = Callable[[FrameType, str, object], None]
 """A function that gets the arguments of a local tracer."""
 
 

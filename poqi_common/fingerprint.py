@@ -18,13 +18,12 @@ from enum import Enum
 from functools import cached_property
 from hashlib import sha256
 from types import CodeType, FunctionType, ModuleType, UnionType
-from typing import TypeAlias
 
 from poqi_common import source
 from poqi_common.source import UnsupportedError, is_of_python, is_record
 from poqi_common.watching_members import members_of
 
-Name: TypeAlias = tuple[str, str]
+type Name = tuple[str, str]
 """The name of a module, and a qualified name in it."""
 
 MISSING_NAME = "no such name"

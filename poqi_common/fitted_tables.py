@@ -3,11 +3,10 @@
 import textwrap
 from collections.abc import Iterator, Sequence
 from itertools import zip_longest
-from typing import TypeAlias
 
 from poqi_common.terminal import columns, printable, table
 
-Rows: TypeAlias = Sequence[Sequence[str]]
+type Rows = Sequence[Sequence[str]]
 
 _WHOLE = 16
 """Number of characters up to which :func:`split_columns` leaves room for a whole cell."""

@@ -20,13 +20,10 @@ from multiprocessing.connection import Connection, wait
 from multiprocessing.context import BaseContext
 from multiprocessing.process import BaseProcess
 from traceback import format_exc
-from typing import Generic, NamedTuple, TypeVar, cast
+from typing import NamedTuple, cast
 
 from poqi_common.interrupt import interrupted, remember_ctrl_c
 from poqi_common.rule_errors import blame_edit
-
-Item = TypeVar("Item")
-Result = TypeVar("Result")
 
 _PAUSE = 0.1
 """Seconds for which the parent waits for a result before it does something else."""
@@ -68,7 +65,7 @@ def _end_with_parent() -> None:
         os._exit(1)
 
 
-def in_processes(
+def in_processes[Item, Result](
     work: Callable[[Item], Result], items: Iterable[Item], workers: int
 ) -> Generator[tuple[Item, Result]]:
     """Apply ``work`` to each item in a process pool; yield ``(item, result)`` as each finishes.
@@ -92,7 +89,7 @@ def in_processes(
                 yield listed[number], result_of(outcome)
 
 
-def in_order(
+def in_order[Item, Result](
     work: Callable[[Item], Result],
     items: Iterable[Item],
     workers: int,
@@ -140,7 +137,9 @@ def in_order(
 
 
 @contextmanager
-def in_background(work: Callable[[], Result], workers: int) -> Iterator[Callable[[], Result]]:
+def in_background[Result](
+    work: Callable[[], Result], workers: int
+) -> Iterator[Callable[[], Result]]:
     """Begin ``work`` in a forked process, and yield a function that waits for its result.
 
     With one worker, or if this process cannot fork, ``work`` is done at once.
@@ -186,14 +185,14 @@ class Failure:
             self.error = RuntimeError(f"{type(error).__name__}: {error}")
 
 
-def result_of(outcome: Result | Failure) -> Result:
+def result_of[Result](outcome: Result | Failure) -> Result:
     """Return the result of a worker, or raise its error."""
     if isinstance(outcome, Failure):
         raise outcome.error from Exception(f"in a worker process:\n{outcome.traceback}")
     return outcome
 
 
-class _Worker(Generic[Item, Result]):
+class _Worker[Item, Result]:
     """A forked process that applies a function to one item at a time."""
 
     def __init__(self, work: Callable[[Item], Result]) -> None:
@@ -228,7 +227,7 @@ class _Worker(Generic[Item, Result]):
         self.pipe.close()
 
 
-def _serve(work: Callable[[Item], Result], pipe: Connection[object, Item]) -> None:
+def _serve[Item, Result](work: Callable[[Item], Result], pipe: Connection[object, Item]) -> None:
     serve_as_worker()
     _to_parent[:] = [pipe.send]
     with suppress(EOFError, ConnectionError):  # The parent has died.
@@ -250,7 +249,7 @@ def _flush_output() -> None:
             stream.flush()
 
 
-class _Pool(Generic[Item, Result]):
+class _Pool[Item, Result]:
     """Up to ``size`` workers, which are forked when there is an item for them."""
 
     def __init__(

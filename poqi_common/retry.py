@@ -5,7 +5,6 @@ from collections.abc import Callable
 from contextlib import suppress
 from datetime import UTC, datetime
 from email.utils import parsedate_to_datetime
-from typing import TypeVar
 
 from tenacity import (
     RetryCallState,
@@ -21,8 +20,6 @@ _BACKOFF = wait_exponential(multiplier=0.5, max=8.0)
 _SHORTEST_PAUSE = 0.01
 """Minimum pause in seconds, so that ``Retry-After: 0`` causes no busy loop."""
 
-Returned = TypeVar("Returned")
-
 
 class TransientError(Exception):
     """Failure of one attempt in :func:`retry`, after which another attempt may succeed.
@@ -37,7 +34,7 @@ class TransientError(Exception):
         self.problem, self.seconds = problem, seconds
 
 
-def retry(
+def retry[Returned](
     attempt: Callable[[], Returned], seconds: float, waits: Callable[[], object] = lambda: None
 ) -> Returned:
     """Call ``attempt`` until it raises no :class:`TransientError`, and return its result.

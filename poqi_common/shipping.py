@@ -21,7 +21,7 @@ from hashlib import sha256
 from importlib.metadata import distributions
 from importlib.resources import files
 from pathlib import Path
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 from xml.etree import ElementTree
 
 from poqi_common.errors import CommandError, Exit
@@ -32,7 +32,7 @@ from poqi_common.words import first_of
 
 TESTS_FILE = "tests/shipping.toml"
 
-IsRunBy: TypeAlias = Callable[[str, str], bool]
+type IsRunBy = Callable[[str, str], bool]
 """Tells whether a file of the core may be run by the protocol with a value of ``agree_on``."""
 
 _PASSED = "shipping"

@@ -18,11 +18,11 @@ from functools import lru_cache
 from importlib.abc import InspectLoader
 from importlib.machinery import ModuleSpec
 from pathlib import Path
-from typing import Generic, TypeAlias, cast
+from typing import Generic, cast
 
 from poqi_common.watching_members import members_of
 
-Definition: TypeAlias = ast.FunctionDef | ast.Lambda
+type Definition = ast.FunctionDef | ast.Lambda
 
 ANNOTATION_METHODS = "__annotate__", "__annotate_func__"
 """The functions in which Python keeps type hints from 3.14 on."""

@@ -8,9 +8,6 @@ from contextlib import AbstractContextManager, contextmanager
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from types import FrameType
-from typing import TypeVar
-
-_Made = TypeVar("_Made")
 
 
 class _EndRequested(BaseException):
@@ -31,7 +28,7 @@ def _make_folder(prefix: str, parent: Path | None) -> Iterator[Path]:
 
 
 @contextmanager
-def removed_at_any_end(temporary: AbstractContextManager[_Made]) -> Iterator[_Made]:
+def removed_at_any_end[Made](temporary: AbstractContextManager[Made]) -> Iterator[Made]:
     """Enter ``temporary``, which makes a file or folder and removes it when it is left.
 
     SIGTERM and SIGHUP still end the process, but only after the block has been left by an

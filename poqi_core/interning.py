@@ -1,12 +1,9 @@
 """Interning: map large values, such as states, to small integers that compare quickly."""
 
 from collections.abc import Hashable, Iterable
-from typing import Generic, TypeVar
-
-Value = TypeVar("Value", bound=Hashable)
 
 
-class Numbering(Generic[Value]):
+class Numbering[Value: Hashable]:
     """An interning table that numbers distinct values from 0, in order of first use."""
 
     def __init__(self) -> None:

@@ -10,20 +10,17 @@ Every test runs in every CI, with fixed seeds and its smallest case that can fai
 """
 
 import os
-from typing import TypeVar
-
-Size = TypeVar("Size")
 
 SOAK_SEED = int(os.environ["POQI_SOAK"]) if "POQI_SOAK" in os.environ else None
 """The seed that ``benchmarks/soak.py`` has drawn, or None in an ordinary run."""
 
 
-def scaled(ci: Size, soak: Size) -> Size:
+def scaled[Size](ci: Size, soak: Size) -> Size:
     """Return ``soak`` in a soak, and ``ci`` in an ordinary run."""
     return ci if SOAK_SEED is None else soak
 
 
-def in_soak(*cases: Size) -> list[Size]:
+def in_soak[Size](*cases: Size) -> list[Size]:
     """Return the further ``cases`` of a test in a soak, and none in an ordinary run."""
     return scaled([], list(cases))
 

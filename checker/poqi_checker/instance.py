@@ -9,7 +9,6 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
 from functools import cached_property
 from math import inf
-from typing import TypeAlias
 
 from poqi_checker.safeguards import Safeguards
 from poqi_core.config import Config
@@ -26,7 +25,7 @@ class QuestionError(ValueError):
 MOST_LABELS = 20
 """Maximum number of different labels in a pattern, from A to T."""
 
-Pattern: TypeAlias = tuple[Label | None, ...]
+type Pattern = tuple[Label | None, ...]
 """The label that each node predicts for a sample, in the order of the nodes; None for a faulty
 node."""
 

@@ -8,6 +8,10 @@ an event of the process that receives it.
 An :class:`Observer` checks the properties.  It remembers what each process has shown, such as its
 decisions.
 
+The type parameters are a process's ``State``, an ``Event`` that can happen at a process, a
+``Message`` with its sender and recipients if they matter, a value ``Shown`` by a step, and all that
+an observer has ``Seen`` of one process.
+
 PoQI itself is such a system (:class:`.PoqiSystem`).  Other examples are in
 ``extensions/poqi_custom/examples``, and ``extensions/docs/systems.md`` explains one.
 """
@@ -15,20 +19,7 @@ PoQI itself is such a system (:class:`.PoqiSystem`).  Other examples are in
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from enum import Enum
-from typing import Generic, NamedTuple, Protocol, TypeAlias, TypeVar
-
-State = TypeVar("State", bound=Hashable)
-"""The state of a process."""
-
-Message = TypeVar("Message", bound=Hashable)
-"""A message between processes, including its sender and its recipients if they matter."""
-
-Event = TypeVar("Event", bound=Hashable)
-"""An event that can happen at a process, such as the arrival of a message."""
-
-Shown = TypeVar("Shown", bound=Hashable)
-"""A value that a step shows to the :class:`Observer` for checking properties, such as a
-decision."""
+from typing import NamedTuple, Protocol
 
 
 class ModelError(ValueError):
@@ -44,7 +35,7 @@ class LearnedError(BaseException):
     """
 
 
-class Alike(NamedTuple, Generic[Message]):
+class Alike[Message: Hashable](NamedTuple):
     """Candidates for symmetry reduction: processes that may be interchangeable, such as voters.
 
     The search tests whether they really are.  If so, it stores one representative of each set of
@@ -59,7 +50,7 @@ class Alike(NamedTuple, Generic[Message]):
     address: Callable[[Message], tuple[int, frozenset[int], Hashable]]
 
 
-class Outcome(NamedTuple, Generic[State, Message, Shown]):
+class Outcome[State: Hashable, Message: Hashable, Shown: Hashable](NamedTuple):
     """The result of an event at a process: its next state, and the messages that it sends."""
 
     state: State
@@ -90,18 +81,14 @@ def kind_of(value: Hashable) -> str:
     return value if isinstance(value, str) else type(value).__name__
 
 
-StateIn = TypeVar("StateIn", contravariant=True)
-EventIn = TypeVar("EventIn", contravariant=True)
-
-
-class Listener(Protocol[StateIn, EventIn]):
+class Listener[State, Event](Protocol):
     """A filter that quickly finds the events that can have an effect on a process."""
 
-    def add(self, number: int, event: EventIn) -> None:
+    def add(self, number: int, event: Event) -> None:
         """Register ``event`` under ``number``, which is greater than all earlier numbers."""
         ...
 
-    def heeded(self, state: StateIn, events: Sequence[int]) -> Iterable[int]:
+    def heeded(self, state: State, events: Sequence[int]) -> Iterable[int]:
         """Return the numbers of the events that can have an effect on a process in ``state``.
 
         ``events`` has the numbers to choose from, in ascending order.  The result must include
@@ -110,7 +97,7 @@ class Listener(Protocol[StateIn, EventIn]):
         ...
 
 
-class System(ABC, Generic[State, Event, Message, Shown]):
+class System[State: Hashable, Event: Hashable, Message: Hashable, Shown: Hashable](ABC):
     """A protocol that the checker can search; inherit from this class to describe your own.
 
     The network is asynchronous: a message that was sent can arrive at any later time, several
@@ -369,13 +356,7 @@ class System(ABC, Generic[State, Event, Message, Shown]):
         return True
 
 
-ShownIn = TypeVar("ShownIn", bound=Hashable, contravariant=True)
-Seen = TypeVar("Seen", bound=Hashable)
-"""The *observation* of a process: all that an :class:`Observer` remembers of this process, such as
-its decisions."""
-
-
-class Observer(Protocol[ShownIn, Seen]):
+class Observer[Shown: Hashable, Seen: Hashable](Protocol):
     """The interface of the object that checks the properties during a search.
 
     In each step, a process can report (*show*) a value, such as a decision.  The observer sums up
@@ -395,7 +376,7 @@ class Observer(Protocol[ShownIn, Seen]):
         """Return the initial observation of a process, such as an empty set."""
         ...
 
-    def observe(self, seen: Seen, shown: ShownIn) -> Seen:
+    def observe(self, seen: Seen, shown: Shown) -> Seen:
         """Return the observation ``seen`` of a process, updated with a step's ``shown`` value."""
         ...
 
@@ -410,16 +391,16 @@ class Observer(Protocol[ShownIn, Seen]):
         ...
 
 
-EverSeen: TypeAlias = frozenset[Shown]
+type EverSeen[Shown: Hashable] = frozenset[Shown]
 """The set of all values that a process has shown so far (:attr:`Outcome.shown`), such as its
 decisions."""
 
-Predicate: TypeAlias = Callable[[Sequence[EverSeen[Shown]]], bool]
+type Predicate[Shown: Hashable] = Callable[[Sequence[EverSeen[Shown]]], bool]
 """A function that returns whether a property holds, given the :data:`EverSeen` set of each
 process."""
 
 
-class EverShown(Generic[Shown]):
+class EverShown[Shown: Hashable]:
     """An observer that keeps, for each process, the set of all values that its steps have shown.
 
     A step shows a value, such as a decision, in :attr:`Outcome.shown`.  Each property is a function
@@ -504,14 +485,14 @@ def truth_value(name: str, found: object) -> bool:
     return bool(found)
 
 
-class ProcessDelivery(NamedTuple, Generic[Event]):
+class ProcessDelivery[Event: Hashable](NamedTuple):
     """An event with the number of the process at which it happens."""
 
     process: int
     event: Event
 
 
-class ViolatingRun(NamedTuple, Generic[Event]):
+class ViolatingRun[Event: Hashable](NamedTuple):
     """A counterexample: a run that violates a property.
 
     Attributes:
@@ -526,7 +507,7 @@ class ViolatingRun(NamedTuple, Generic[Event]):
     for_ever: tuple[ProcessDelivery[Event], ...] = ()
 
 
-class Exploration(NamedTuple, Generic[Event]):
+class Exploration[Event: Hashable](NamedTuple):
     """The result of a search by one of the engines.
 
     Attributes:

@@ -10,7 +10,6 @@ from dataclasses import replace
 from functools import partial
 from os import PathLike
 from pathlib import Path
-from typing import TypeAlias
 
 from numpy.typing import ArrayLike
 
@@ -44,7 +43,7 @@ from poqi_ensembles.reading.schema import OF_LABELS, SCHEMA_FILE, GivenSchema, S
 from poqi_runner.arrays import TooLargeError
 from poqi_runner.errors import DataError, RequestError, setting
 
-Networks: TypeAlias = (
+type Networks = (
     Iterable[ArrayLike | PathLike[str] | None]
     | Mapping[str, ArrayLike | PathLike[str]]
     | str

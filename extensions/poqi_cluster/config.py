@@ -11,7 +11,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import replace
 from hashlib import sha256
 from pathlib import Path
-from typing import Annotated, Literal, TypeAlias
+from typing import Annotated, Literal
 from urllib.parse import quote
 
 from cryptography import x509
@@ -49,10 +49,10 @@ HISTORY_DAYS, HISTORY_GIGABYTES = 400.0, 20.0
 NO_LIMIT = 1e9
 """Number of days or gigabytes that stands for ``inf``, which JSON lacks."""
 
-_Limit: TypeAlias = Annotated[float, Meta(gt=0, le=NO_LIMIT)] | UnsetType
+_Limit = Annotated[float, Meta(gt=0, le=NO_LIMIT)] | UnsetType
 
 
-HistoryLimits: TypeAlias = tuple[float | UnsetType, float | UnsetType]
+type HistoryLimits = tuple[float | UnsetType, float | UnsetType]
 """Values for ``history_days`` and ``history_gigabytes``."""
 
 

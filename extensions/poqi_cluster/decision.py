@@ -1,7 +1,7 @@
 """A decided batch, and the answers that follow from it: labels, ties, a membership change."""
 
 from collections.abc import Container, Iterable, Mapping, Sequence
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_cluster.certificate import TIES
 from poqi_cluster.membership.changes import ACCEPTED
@@ -13,7 +13,7 @@ from poqi_core.messages.prediction import labels_of
 from poqi_core.node.step_outputs import Decided
 from poqi_core.protocols.rules import is_tie
 
-Answers: TypeAlias = tuple[tuple[bytes, tuple[int | None, ...]], ...]
+type Answers = tuple[tuple[bytes, tuple[int | None, ...]], ...]
 """What nodes sign about a batch: ``(request hash, labels)`` for each request, then the ties."""
 
 

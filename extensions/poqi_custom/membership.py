@@ -20,7 +20,7 @@ predictions.
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from itertools import combinations
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.budget import Budget
 from poqi_checker.instance import Instance, Pattern, QuestionError, faulty_in
@@ -128,7 +128,7 @@ class EpochStart:
     state: int
 
 
-Message: TypeAlias = EpochPacket | StolenKey | EpochStart
+type Message = EpochPacket | StolenKey | EpochStart
 """Anything that a process can send to others in the search."""
 
 
@@ -156,7 +156,7 @@ class EpochChange(NamedTuple):
     announced: tuple[EpochStart, ...]
 
 
-Event: TypeAlias = EpochEvent | EpochChange
+type Event = EpochEvent | EpochChange
 """Anything that can happen to a process in the search."""
 
 
@@ -183,7 +183,7 @@ class SettledSample(NamedTuple):
         return f"{label}, decided for sample {self.sample} by evidence {self.evidence}"
 
 
-Step: TypeAlias = Outcome[MemberState, Message, SettledSample]
+type Step = Outcome[MemberState, Message, SettledSample]
 """The result of an event: the next state, the messages sent, and any sample just settled."""
 
 

@@ -7,22 +7,17 @@ are in ``extensions/poqi_custom/examples``.
 from collections.abc import Callable, Collection, Hashable, Mapping, Sequence
 from dataclasses import dataclass
 from functools import cache
-from typing import Generic, NamedTuple
+from typing import NamedTuple
 
 from poqi_checker.budget import Budget
 from poqi_checker.engine.reduced_search import MacroSteps
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables, acyclic
 from poqi_checker.system import (
-    Event,
     EverShown,
     Exploration,
-    Message,
     ModelError,
     Observer,
-    Seen,
-    Shown,
-    State,
     System,
     ViolatingRun,
     require_known,
@@ -48,7 +43,9 @@ __all__ = [
 
 
 @dataclass(frozen=True)
-class Model(Runnable, Generic[State, Event, Message, Shown, Seen]):
+class Model[State: Hashable, Event: Hashable, Message: Hashable, Shown: Hashable, Seen: Hashable](
+    Runnable
+):
     """A protocol and its properties, which can be checked, simulated and replayed."""
 
     system: System[State, Event, Message, Shown]
@@ -207,7 +204,7 @@ class Model(Runnable, Generic[State, Event, Message, Shown, Seen]):
         return run
 
 
-class _Explored(NamedTuple, Generic[Event]):
+class _Explored[Event: Hashable](NamedTuple):
     """The result of a search by one of the engines.
 
     Attributes:
@@ -222,7 +219,13 @@ class _Explored(NamedTuple, Generic[Event]):
     messages: tuple[Hashable, ...]
 
 
-def _explored_unreduced(
+def _explored_unreduced[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+](
     search: FastSearch[State, Event, Message, Shown, Seen],
     budget: Budget,
     on_violation: Callable[[ViolatingRun[Event]], object],

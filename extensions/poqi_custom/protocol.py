@@ -7,7 +7,7 @@ from dataclasses import astuple, replace
 from functools import cache, partial
 from itertools import chain
 from pathlib import Path
-from typing import TYPE_CHECKING, Generic, cast
+from typing import TYPE_CHECKING, cast
 
 from poqi_checker.budget import Budget
 from poqi_checker.random_runs import RunSource
@@ -56,7 +56,7 @@ from poqi_custom.processes.user_code import functions_of
 from poqi_custom.processes.variables import Reachable, add_constants
 from poqi_custom.properties.history import Histories, history_rule
 from poqi_custom.properties.refinement import Abstraction, abstraction_of
-from poqi_custom.properties.safety import Condition, Conditions, Kind
+from poqi_custom.properties.safety import Condition, Conditions
 from poqi_custom.regression import (
     Fate,
     Follower,
@@ -101,7 +101,7 @@ def _holds_in_all_runs(found: Findings) -> bool:
     return found.complete and found.verdict is Verdict.HOLDS and not found.has_whole_lies
 
 
-class Protocol(Runnable, Generic[Kind]):
+class Protocol[Kind: Process](Runnable):
     """A protocol: its processes, the possible faults, and the properties that must hold.
 
     Example:

@@ -19,7 +19,7 @@ from enum import Enum, auto
 from functools import cache, partial
 from itertools import combinations, islice, permutations, product
 from pathlib import Path
-from typing import NamedTuple, TypeAlias, cast
+from typing import NamedTuple, cast
 from warnings import warn
 
 from poqi_checker.budget import Budget
@@ -45,8 +45,8 @@ from poqi_custom.steps.step import HandlerSystem
 from poqi_traces.custom.trace import ToldRun, ToldStep
 from poqi_traces.itf.codec import as_line
 
-_Run: TypeAlias = SingleRun[ProcessState, ProcessEvent, Packet, Seen, Seen | None]
-_Path: TypeAlias = tuple[Hashable, ...]
+type _Run = SingleRun[ProcessState, ProcessEvent, Packet, Seen, Seen | None]
+type _Path = tuple[Hashable, ...]
 """The names of the fields on the way from a record to one of its parts."""
 
 _LOST, _CHOOSING = "never gets", ", choosing "

@@ -1,14 +1,13 @@
 """The changes to a profile's rules that a user asks for, and the readings that they give."""
 
 from collections.abc import Iterable, Mapping
-from typing import TypeAlias
 
 from poqi.arguments.values import plain_value, unwrap_scalar
 from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
 from poqi_core.readings import PROFILES, ReadingError, Readings, with_changes
 
-GivenReadings: TypeAlias = Mapping[str, str | int | bool] | str | Iterable[str]
+type GivenReadings = Mapping[str, str | int | bool] | str | Iterable[str]
 """Changes to the protocol's rules: name -> value, or texts of the form ``NAME=VALUE``."""
 
 

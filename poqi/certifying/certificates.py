@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Mapping
 from types import MappingProxyType
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Literal, NamedTuple
 
 import numpy as np
 
@@ -33,10 +33,10 @@ from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_ensembles.protocol_names import name_profile
 from poqi_ensembles.reading.models import faulty_numbers
 
-Shares: TypeAlias = dict[str, float | None]
+type Shares = dict[str, float | None]
 """Column of the printed table, such as "certified" -> the share of samples to which it applies."""
 
-Attacks: TypeAlias = Literal["all", "first", "none"]
+type Attacks = Literal["all", "first", "none"]
 """Which attacks on the published protocol are played: "first" stops at one that does damage.
 
 Each takes seconds, and no bound depends on them."""

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from functools import cache, cached_property, partial
 from itertools import combinations
 from math import comb
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -63,7 +63,7 @@ MOST_PLACEMENTS = 1000
 MOST_SEARCHED_NODES, MOST_PATTERNS = 16, 10_000
 """Maximum number of nodes, and of patterns of their answers, for rules that need a search."""
 
-Method: TypeAlias = Callable[[Liars], Harm]
+type Method = Callable[[Liars], Harm]
 """A way to agree, as a function from the liars to the worst that they can do."""
 
 

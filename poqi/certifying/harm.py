@@ -4,7 +4,7 @@ Liars do most harm if they leave the label that they attack, and all support its
 A tie counts as lost, so no result depends on the order of the classes or of the models.
 """
 
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -16,12 +16,12 @@ from poqi_runner.voting.decisions import ROUNDING
 from poqi_runner.voting.tally import Integers
 from poqi_runner.voting.weights import Floats
 
-Flags: TypeAlias = NDArray[np.bool_]
+type Flags = NDArray[np.bool_]
 
-Placement: TypeAlias = tuple[int, ...]
+type Placement = tuple[int, ...]
 """Numbers of the models that lie, in ascending order."""
 
-Liars: TypeAlias = Placement | int
+type Liars = Placement | int
 """Certain models; or any so many of them, which are chosen anew for each sample."""
 
 

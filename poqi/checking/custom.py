@@ -10,7 +10,6 @@ from collections.abc import Callable, Iterable, Mapping
 from contextlib import nullcontext, redirect_stdout
 from functools import partial
 from pathlib import Path
-from typing import TypeVar
 
 from poqi.checking.custom_report import CustomReport, CustomSimulationReport, MembershipReport
 from poqi.checking.loading import Own, load_protocol
@@ -36,8 +35,6 @@ from poqi_custom.model import EngineError, Findings, Model, ModelError
 from poqi_custom.saving.user_files import noting_files
 from poqi_custom.search.engines import advice_on_speed
 from poqi_traces import OwnTrace, ToldRun, write_own
-
-_Report = TypeVar("_Report", bound=CustomReport)
 
 _PRINTED_AFTER = 1.0
 """Seconds between finding a violation and printing it, if the search is still running."""
@@ -133,13 +130,13 @@ def _spare_overhead() -> None:
     atexit.register(gc.freeze)
 
 
-def _search(
-    kind: type[_Report],
+def _search[Report: CustomReport](
+    kind: type[Report],
     check: Callable[[str, Budget], Findings],
     name: str,
     settings: SearchSettings,
     trace_file: Path | None,
-) -> _Report:
+) -> Report:
     """Search for violations within the limits of the ``settings``, and show the progress.
 
     ``check(engine, budget)`` runs the search.  ``name`` is the file of the protocol.

@@ -18,7 +18,7 @@ from distributed.cfexecutor import ClientExecutor
 from distributed.comm import CommClosedError
 from distributed.utils import sync
 
-from poqi_checker.poqi_protocol.planner.machines import Arguments, Line, Machines
+from poqi_checker.poqi_protocol.planner.machines import Line, Machines
 from poqi_common.errors import CommandError
 from poqi_common.words import first_of
 
@@ -228,7 +228,7 @@ class DaskMachines(Machines):
             "takes the chunk"
         )
 
-    def submit(
+    def submit[*Arguments](
         self, function: Callable[[*Arguments], bytes], *arguments: *Arguments
     ) -> Future[bytes]:
         """Submit the call as bytes, since a worker dies of a task that it cannot unpickle."""

@@ -7,7 +7,7 @@ from collections.abc import Callable
 from contextlib import redirect_stdout, suppress
 from pathlib import Path
 from types import ModuleType
-from typing import TYPE_CHECKING, BinaryIO, TypeAlias
+from typing import TYPE_CHECKING, BinaryIO
 
 import poqi_traces
 from poqi_checker.system import ModelError
@@ -15,7 +15,7 @@ from poqi_common.errors import CommandError
 from poqi_common.output import STANDARD_STREAM
 from poqi_common.progress import TaskProgress
 from poqi_core.runs.possible_events import DepartureError
-from poqi_traces.itf.file import AnyTrace, read_any
+from poqi_traces.itf.file import read_any
 
 if TYPE_CHECKING:
     from poqi_custom.model import Model
@@ -46,7 +46,9 @@ def load_any(name: str) -> poqi_traces.Trace | poqi_traces.OwnTrace:
     return _load(name, read_any)
 
 
-def _load(name: str, read: Callable[[BinaryIO, str], AnyTrace]) -> AnyTrace | poqi_traces.Trace:
+def _load[AnyTrace: poqi_traces.Trace | poqi_traces.OwnTrace](
+    name: str, read: Callable[[BinaryIO, str], AnyTrace]
+) -> AnyTrace | poqi_traces.Trace:
     """Read a recorded run from a trace file, or from the folder of a cluster.
 
     ``read`` parses trace files.  For a cluster, the run is built from the journals of the nodes.
@@ -129,7 +131,7 @@ _MODULE = "own_protocol"
 """Module name under which a user's protocol file is executed."""
 
 
-Own: TypeAlias = "Protocol | Model"  # type: ignore[type-arg]
+type Own = Protocol | Model  # type: ignore[type-arg]
 
 
 def load_protocol(name: str) -> Own:

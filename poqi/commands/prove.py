@@ -12,7 +12,6 @@ Exit status: 0 everything is proved, 1 something is refuted, 2 misuse, 3 undeter
 import argparse
 import json
 from itertools import count
-from typing import TypeAlias
 
 import z3
 
@@ -30,7 +29,7 @@ from poqi_common.terminal import fitted
 from poqi_common.words import counted
 from poqi_core.version import format_fields
 
-Proof: TypeAlias = tuple[Theorem, list[LemmaResult]]
+type Proof = tuple[Theorem, list[LemmaResult]]
 """Pair of a theorem and the results of its lemmas."""
 
 _LONGEST_TIMEOUT = (2**32 - 1) // 1000

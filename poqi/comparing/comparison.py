@@ -7,7 +7,7 @@ import textwrap
 from collections.abc import Container, Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass
 from itertools import zip_longest
-from typing import NamedTuple, NotRequired, TypeAlias, TypedDict
+from typing import NamedTuple, NotRequired, TypedDict
 
 from poqi.checking.follow_ups import (
     JsonFollowUp,
@@ -26,7 +26,7 @@ from poqi_core.properties import OF_THE_PAPER
 _GAP = 2
 """The spaces between two columns of a table."""
 
-JsonResult: TypeAlias = Mapping[str, object]
+type JsonResult = Mapping[str, object]
 """The JSON fields of one property; empty if it was not asked."""
 
 

@@ -3,7 +3,6 @@
 import time
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, replace
-from typing import TypeAlias
 
 import poqi_traces
 from poqi.checking.follow_ups import (
@@ -90,7 +89,7 @@ _VERBS = {
 }
 """A verdict, and whether it is vacuous -> what is said of one property, and of several."""
 
-_Teller: TypeAlias = Callable[[Progress], None] | None
+type _Teller = Callable[[Progress], None] | None
 
 
 @dataclass(frozen=True)

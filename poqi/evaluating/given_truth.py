@@ -6,14 +6,14 @@ This module only takes the argument apart.  The reader matches the labels to sam
 from collections.abc import Hashable, Iterable, Mapping
 from os import PathLike
 from pathlib import Path
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_ensembles.kinds.truth import are_one_hot
 from poqi_ensembles.reading.containers import as_cells
 from poqi_ensembles.reading.truth_keys import TruthKeys
 from poqi_runner.errors import DataError
 
-Truth: TypeAlias = Iterable[Hashable] | str | PathLike[str] | None
+type Truth = Iterable[Hashable] | str | PathLike[str] | None
 """True labels: one for each sample, also in a dict or a Series; or their column, or their file."""
 
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
-from typing import TypeAlias, Unpack
+from typing import Unpack
 
 from numpy.typing import ArrayLike
 
@@ -26,9 +26,9 @@ from poqi_ensembles.reading.schema import GivenSchema
 from poqi_runner.simulation.attacks import Attack
 from poqi_runner.voting.weights import Floats
 
-GivenMethod: TypeAlias = str | Callable[[Floats], ArrayLike] | RuleInside
-GivenAttack: TypeAlias = str | type[Attack] | Callable[[Floats, list[int]], ArrayLike]
-GivenLiars: TypeAlias = int | str | Iterable[int | str | Iterable[int | str]]
+type GivenMethod = str | Callable[[Floats], ArrayLike] | RuleInside
+type GivenAttack = str | type[Attack] | Callable[[Floats, list[int]], ArrayLike]
+type GivenLiars = int | str | Iterable[int | str | Iterable[int | str]]
 
 
 def experiment(

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import partial
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -26,9 +26,9 @@ _RANDOM_SAMPLES, _MOST_TABLES = 200, 20
 
 _ATTACKED_SAMPLES = 20
 
-_Array: TypeAlias = NDArray[np.int64] | NDArray[np.float64]
+type _Array = NDArray[np.int64] | NDArray[np.float64]
 
-_Result: TypeAlias = _Array | None
+type _Result = _Array | None
 """What a call has returned; None if it has failed, which the real run will report."""
 
 

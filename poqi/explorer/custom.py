@@ -4,10 +4,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from itertools import islice, product
-from typing import TypeAlias
 
 from poqi.checking.loading import Own
-from poqi.explorer.pages import Beginning, Pages, Picture, Result
+from poqi.explorer.pages import Beginning, Pages, Picture
 from poqi_checker.system import LearnedError
 from poqi_core.runs.possible_events import DepartureError
 from poqi_custom.protocol import Protocol
@@ -22,8 +21,8 @@ MOST_INITIAL_STATES = 1_000
 """Maximum number of initial states that a page offers for each choice of faulty processes."""
 
 # Only the author of the protocol knows the types of its states and messages.
-OwnSetup: TypeAlias = RunSetup
-OwnRun: TypeAlias = SingleRun[object, object, object, object, object]
+type OwnSetup = RunSetup
+type OwnRun = SingleRun[object, object, object, object, object]
 
 
 class _Case:
@@ -33,7 +32,7 @@ class _Case:
         self.file, self._faults, self._make_setup = file, faults, make_setup
         self._setup: OwnSetup | None = None
 
-    def with_setup(self, work: Callable[[OwnSetup], Result]) -> Result:
+    def with_setup[Result](self, work: Callable[[OwnSetup], Result]) -> Result:
         """Return ``work(setup)``.
 
         The setup becomes outdated if the checker learns something new, for example that a property
@@ -76,7 +75,7 @@ class _OwnBeginning(Beginning[OwnRun]):
     told: str = ""
     _start: tuple[OwnSetup, OwnRun] | None = None
 
-    def with_start(self, work: Callable[[OwnRun], Result]) -> Result:
+    def with_start[Result](self, work: Callable[[OwnRun], Result]) -> Result:
         def with_current_start(setup: OwnSetup) -> Result:
             if self._start is None or self._start[0] is not setup:
                 self._start = setup, SingleRun(setup, self.first)

@@ -10,7 +10,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from functools import lru_cache
 from html import escape
 from itertools import groupby, islice
-from typing import Any, Generic, NamedTuple, TypeAlias, TypeVar
+from typing import Any, NamedTuple
 
 from poqi_common.words import counted
 from poqi_traces.drawings.diagram import as_html
@@ -19,11 +19,9 @@ from poqi_traces.ongoing import OngoingRun, StepText
 from poqi_traces.text.titles import violated_in_words
 
 # The pages hand steps from a run back to it, whatever their type is.
-AnyRun: TypeAlias = OngoingRun[Any, Any]  # type: ignore[explicit-any]
-Explored = TypeVar("Explored", bound=AnyRun)
-Result = TypeVar("Result")
+type AnyRun = OngoingRun[Any, Any]  # type: ignore[explicit-any]
 
-Choices: TypeAlias = tuple[int, ...]
+type Choices = tuple[int, ...]
 """The user's choices that make up a run, such as (3, 0, 7) for ``walk=3.0.7``."""
 
 MOST_CHOICES = 500
@@ -51,14 +49,14 @@ class Picture(NamedTuple):
     settings: Iterable[str] = ()
 
 
-class Beginning(ABC, Generic[Explored]):
+class Beginning[Explored: AnyRun](ABC):
     """An initial state of a protocol, and how the runs from it are drawn and saved."""
 
     told: str = ""
     """What tells this beginning from the others, if the user chooses among several."""
 
     @abstractmethod
-    def with_start(self, work: Callable[[Explored], Result]) -> Result:
+    def with_start[Result](self, work: Callable[[Explored], Result]) -> Result:
         """Return ``work(start)``, where ``start`` is the run without steps, which must stay so.
 
         If that run becomes outdated, ``work`` is called again with a new one.
@@ -73,7 +71,7 @@ class Beginning(ABC, Generic[Explored]):
         """Return ``run`` as a trace file, which is a counterexample if it violates a property."""
 
 
-AnyBeginning: TypeAlias = Beginning[Any]  # type: ignore[explicit-any]
+type AnyBeginning = Beginning[Any]  # type: ignore[explicit-any]
 
 
 class _Position:
@@ -93,7 +91,7 @@ class _Position:
         """Start -> the run after the steps.  There is another start if one was outdated."""
         self.length, self.offered = self.with_run(lambda run: (run.length, [*run.next_steps()]))
 
-    def with_run(self, work: Callable[[AnyRun], Result]) -> Result:
+    def with_run[Result](self, work: Callable[[AnyRun], Result]) -> Result:
         """Return ``work(run)`` for the run up to here."""
         return self.beginning.with_start(lambda start: work(self._run_from(start)))
 

@@ -8,7 +8,7 @@ from functools import cached_property
 from itertools import islice
 
 import poqi_traces
-from poqi.explorer.pages import Beginning, Pages, Picture, Result
+from poqi.explorer.pages import Beginning, Pages, Picture
 from poqi_checker.instance import Instance, QuestionError
 from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
 from poqi_checker.poqi_protocol.all_nodes.system import HonestMessage, PoqiSystem
@@ -148,7 +148,7 @@ class PoqiBeginning(Beginning[ChosenRun]):
     def before_steps(self) -> ChosenRun:
         """The run without steps; it must be the same object at each call."""
 
-    def with_start(self, work: Callable[[ChosenRun], Result]) -> Result:
+    def with_start[Result](self, work: Callable[[ChosenRun], Result]) -> Result:
         """Return ``work(start)`` for the run without steps."""
         return work(self.before_steps)
 

@@ -3,7 +3,7 @@
 from collections import UserDict
 from collections.abc import Callable, Mapping
 from dataclasses import MISSING, fields
-from typing import TYPE_CHECKING, Never, TypeAlias
+from typing import TYPE_CHECKING, Never
 
 from poqi.checking.api import CheckResult
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
@@ -24,8 +24,8 @@ if TYPE_CHECKING:
 
     from poqi_runner.simulation.run import NodeRun
 
-State: TypeAlias = dict[str, object]
-Migration: TypeAlias = Callable[[Never, Never], None]
+type State = dict[str, object]
+type Migration = Callable[[Never, Never], None]
 """Fills a new, empty object from the state that a pickle has for it."""
 
 _LATER_READINGS = "conflict_rule", "name_sample", "other_view", "reward", "own_vote"

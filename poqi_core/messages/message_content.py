@@ -8,7 +8,7 @@ So adding a type of message requires no change to this module.
 from collections.abc import Iterator, Mapping
 from fractions import Fraction
 from itertools import product
-from typing import NamedTuple, Protocol, TypeVar, cast
+from typing import NamedTuple, Protocol, cast
 
 from poqi_core.messages.message_types import (
     LABEL_MESSAGES,
@@ -21,9 +21,6 @@ from poqi_core.messages.message_types import (
     ViewChange,
 )
 from poqi_core.messages.prediction import Label, label_of
-
-AnyMessage = TypeVar("AnyMessage", bound=Message)
-Made = TypeVar("Made", covariant=True)
 
 _LABELS_THAT_MATTER = {**LABELS_IN, Commit: ("final",)}
 """Message type -> the fields whose labels the receiver reads.  For a commit, only ``final``."""
@@ -58,11 +55,11 @@ def exchanged(label: Label, own: Label) -> Label:
     return own if label == 0 else label
 
 
-class _Maker(Protocol[Made]):
+class _Maker[Made](Protocol):
     def __call__(self, *values: object) -> Made: ...
 
 
-def make(form: type[AnyMessage], values: Mapping[str, object]) -> AnyMessage:
+def make[AnyMessage: Message](form: type[AnyMessage], values: Mapping[str, object]) -> AnyMessage:
     """Build a message of type ``form`` from the values of its fields.
 
     Extra keys in ``values`` are ignored.
@@ -71,7 +68,7 @@ def make(form: type[AnyMessage], values: Mapping[str, object]) -> AnyMessage:
     return maker(*(values[name] for name in form.__slots__))
 
 
-def with_value(message: AnyMessage, name: str, value: object) -> AnyMessage:
+def with_value[AnyMessage: Message](message: AnyMessage, name: str, value: object) -> AnyMessage:
     """Return a copy of ``message`` with the field ``name`` set to ``value``, if it has one."""
     if not hasattr(message, name):
         return message

@@ -6,7 +6,7 @@ same holds above the median.
 """
 
 from collections.abc import Sequence
-from typing import Generic, NamedTuple, Protocol, Self, TypeVar
+from typing import NamedTuple, Protocol, Self
 
 from poqi_core.messages.prediction import ABSTAINS, Label
 
@@ -15,10 +15,7 @@ class _Comparable(Protocol):
     def __le__(self, other: Self, /) -> object: ...
 
 
-Number = TypeVar("Number", bound=_Comparable)
-
-
-class Middle(NamedTuple, Generic[Number]):
+class Middle[Number: _Comparable](NamedTuple):
     """The two middle numbers of a sorted list; the median is their mean.
 
     Attributes:
@@ -33,7 +30,7 @@ class Middle(NamedTuple, Generic[Number]):
     is_supported: object
 
 
-def middle(ascending: Sequence[Number], support: int) -> Middle[Number] | None:
+def middle[Number: _Comparable](ascending: Sequence[Number], support: int) -> Middle[Number] | None:
     """Return the two middle numbers of a sorted list; None if it is shorter than ``support``.
 
     Args:

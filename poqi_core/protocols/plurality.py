@@ -6,7 +6,7 @@ then rewards, then the labels' numbers break ties, so the order of the voters ne
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
-from typing import NamedTuple, Protocol, Self, TypeVar
+from typing import NamedTuple, Protocol, Self
 
 from poqi_core.messages.prediction import ABSTAINS, Label
 
@@ -62,17 +62,15 @@ def plurality(
 
 
 class _Integers(Protocol):
+    """An integer, an array of signed integers, or a term of a proof: one formula serves all."""
+
     def __add__(self, other: Self, /) -> Self: ...
     def __sub__(self, other: Self | int, /) -> Self: ...
     def __floordiv__(self, other: int, /) -> Self: ...
     def __abs__(self) -> Self: ...
 
 
-Count = TypeVar("Count", bound=_Integers)
-"""An integer, an array of signed integers, or a term of a proof: one formula serves all three."""
-
-
-def liars_withstood(votes: Count, rival_votes: Count, support: Count) -> Count:
+def liars_withstood[Count: _Integers](votes: Count, rival_votes: Count, support: Count) -> Count:
     """Return how many voters could have answered otherwise without changing the plurality's label.
 
     They may give any label or none, and scores and rewards may be anything.  One more could make it
@@ -88,7 +86,9 @@ def liars_withstood(votes: Count, rival_votes: Count, support: Count) -> Count:
     return _least_or_zero((votes - rival_votes - 1) // 2, votes - support)
 
 
-def liars_withstood_with_weights(votes: Count, rival_votes: Count, support: Count) -> Count:
+def liars_withstood_with_weights[Count: _Integers](
+    votes: Count, rival_votes: Count, support: Count
+) -> Count:
     """Return :func:`liars_withstood` if weights choose among all labels that have enough support.
 
     The weights may be anything, so the label must remain the only one with enough support.
@@ -96,7 +96,7 @@ def liars_withstood_with_weights(votes: Count, rival_votes: Count, support: Coun
     return _least_or_zero(support - rival_votes - 1, votes - support)
 
 
-def _least_or_zero(one: Count, other: Count) -> Count:
+def _least_or_zero[Count: _Integers](one: Count, other: Count) -> Count:
     """Return ``max(0, min(one, other))``, without the comparisons that arrays and terms lack."""
     least = (one + other - (one - other).__abs__()) // 2  # mypy loses the type in abs().
     return (least + least.__abs__()) // 2

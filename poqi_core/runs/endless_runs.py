@@ -13,7 +13,7 @@ That is tested, on each of the first :data:`TESTED_REPETITIONS` and on a far one
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import fields, is_dataclass
 from functools import lru_cache
-from typing import NamedTuple, TypeVar, cast
+from typing import NamedTuple, cast
 
 from poqi_core.config import Config
 from poqi_core.messages.events import Event, Received
@@ -27,8 +27,6 @@ from poqi_core.runs.partial_synchrony import MessageInFlight, RunningTimers, has
 from poqi_core.runs.possible_events import DepartureError, Execution
 from poqi_core.runs.run import Delivery, Loop, Run
 from poqi_core.step import step
-
-Value = TypeVar("Value")
 
 TESTED_REPETITIONS = 1_000
 """The number of repetitions, from the first, whose every step is compared with that of the loop."""
@@ -55,11 +53,11 @@ class Shift(NamedTuple):
     lowest: int
     ballots: int
 
-    def of(self, value: Value, times: int) -> Value:
+    def of[Value](self, value: Value, times: int) -> Value:
         """Return ``value`` as it is that many repetitions later."""
         return self.later(value)(times)
 
-    def later(self, value: Value) -> Callable[[int], Value]:
+    def later[Value](self, value: Value) -> Callable[[int], Value]:
         """Return :meth:`of` as a quick function of the repetition; it rebuilds only what rises."""
         return cast("Callable[[int], Value]", self._rising(value, "") or (lambda times: value))
 
@@ -91,11 +89,11 @@ def _parts_of(value: object) -> list[tuple[str, object]]:
     return [(name, getattr(value, name)) for name in names]
 
 
-def _of_parts(like: Value, parts: Sequence[object]) -> Value:
+def _of_parts[Value](like: Value, parts: Sequence[object]) -> Value:
     return cast("Value", tuple(parts)) if type(like) is tuple else type(like)(*parts)
 
 
-def _with_ballots(value: Value, change: Callable[[int], int]) -> Value:
+def _with_ballots[Value](value: Value, change: Callable[[int], int]) -> Value:
     """Return ``value`` with ``change`` applied to each field called ``ballot``, at any depth."""
     if isinstance(value, int) or not (named := _parts_of(value)):
         return value

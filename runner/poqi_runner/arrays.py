@@ -13,14 +13,14 @@ from math import prod
 from pathlib import Path
 from shutil import copyfileobj
 from tempfile import TemporaryFile
-from typing import IO, TypeAlias
+from typing import IO
 
 import numpy as np
 from numpy.typing import DTypeLike, NDArray
 
 from poqi_runner.errors import DataError
 
-AnyArray: TypeAlias = NDArray[np.float64]
+type AnyArray = NDArray[np.float64]
 """Array of numbers or text from a file.
 
 ``float64`` is only a placeholder in the annotation: the real ``dtype`` is unknown until the file is

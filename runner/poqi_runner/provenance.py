@@ -4,7 +4,7 @@ import hashlib
 import platform
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 from poqi_core.version import why_unreadable
 from poqi_runner.errors import DataError
@@ -12,10 +12,10 @@ from poqi_runner.errors import DataError
 if TYPE_CHECKING:
     import torch
 
-Json: TypeAlias = "bool | int | float | str | list[Json] | dict[str, Json] | None"
+type Json = bool | int | float | str | list[Json] | dict[str, Json] | None
 """Value that can be written as JSON."""
 
-Note: TypeAlias = dict[str, Json]
+Note = dict[str, Json]
 """Metadata that PoQI stores in a file: the format version, and the program, settings and data that
 produced the file."""
 

@@ -1,7 +1,7 @@
 """Votes of all models as class numbers: the input of a vote, and its form as one-hot scores."""
 
 from collections.abc import Callable, Hashable, Mapping, Sequence
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -13,7 +13,7 @@ from poqi_runner.errors import DataError
 MOST_DENSE_VOTES = 1 << 27
 """Limit on models times samples for an array with a place for every vote, which amounts to 1 GB."""
 
-Probabilities: TypeAlias = Callable[
+type Probabilities = Callable[
     ["NDArray[np.int64] | slice[int | None, int | None, None]"], NDArray[np.float64]
 ]
 """Function from positions of samples to their probabilities; shape (models, samples, classes).
@@ -21,7 +21,7 @@ Probabilities: TypeAlias = Callable[
 A model that abstains has equal probabilities, and one that gives only a label has 1 for it.
 """
 
-KeyColumns: TypeAlias = Mapping[str, Sequence[Hashable]]
+type KeyColumns = Mapping[str, Sequence[Hashable]]
 """Name of each of the user's columns that name the samples -> its cell for each sample."""
 
 

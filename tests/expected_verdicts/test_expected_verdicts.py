@@ -9,7 +9,6 @@ import shlex
 from collections import Counter
 from collections.abc import Mapping
 from pathlib import Path
-from typing import TypeAlias
 
 import pytest
 
@@ -17,7 +16,7 @@ from poqi.main import main
 from poqi_core.readings import PROFILES
 from tests.soaking import scaled
 
-Found: TypeAlias = Mapping[str, str]
+type Found = Mapping[str, str]
 """Property name -> verdict of ``poqi check``."""
 
 EXPECTED = Path(__file__).with_name("expected.txt")

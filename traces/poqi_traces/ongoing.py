@@ -6,15 +6,9 @@ Replay, shrinking and the explorer use only this interface.
 
 from abc import ABC, abstractmethod
 from collections.abc import Collection, Iterator, Sequence
-from typing import Generic, NamedTuple, Self, TypeVar
+from typing import NamedTuple, Self
 
 from poqi_core.runs.possible_events import DepartureError
-
-Step = TypeVar("Step")
-"""An event with the process at which it happens."""
-
-Recorded = TypeVar("Recorded")
-"""What a trace file says about a step."""
 
 
 class StepText(NamedTuple):
@@ -31,8 +25,11 @@ class StepText(NamedTuple):
     outcome: Sequence[str] = ()
 
 
-class OngoingRun(ABC, Generic[Step, Recorded]):
-    """A run that the caller extends step by step."""
+class OngoingRun[Step, Recorded](ABC):
+    """A run that the caller extends step by step.
+
+    A ``Step`` is an event with its process, and ``Recorded`` is what a trace file says about one.
+    """
 
     @property
     @abstractmethod
@@ -83,7 +80,7 @@ class CorrectedVerdictError(DepartureError):
     """The error for a run that takes the recorded steps, but no longer counts as a violation."""
 
 
-def replay_steps(
+def replay_steps[Step, Recorded](
     run: OngoingRun[Step, Recorded],
     recorded_steps: Sequence[Recorded],
     violated: str | None,

@@ -13,14 +13,13 @@ from contextlib import suppress
 from dataclasses import replace
 from itertools import islice, takewhile
 from operator import eq, is_
-from typing import Generic, NamedTuple, Protocol, Self, TypeVar
+from typing import NamedTuple, Protocol, Self
 
 from poqi_common.interrupt import interrupted
 from poqi_core.messages.prediction import ABSTAINS, Label
 from poqi_core.properties import Property
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.common_order import MAY_HAVE_LOST_ORDER, Order, find_disorder
-from poqi_traces.ongoing import Step
 from poqi_traces.poqi_run import PoqiRun, ends_with_open_sample
 from poqi_traces.recording import record, replay
 from poqi_traces.shrinking.freedom import Freedom
@@ -31,13 +30,11 @@ from poqi_traces.shrinking.slicing import needed_events
 from poqi_traces.shrinking.step_order import with_fewest_switches
 from poqi_traces.trace import Trace, TraceError
 
-Taken = TypeVar("Taken", contravariant=True)
-
 HAS_LOST_ORDER = "The shorter run has lost the common order."
 """What shrinking adds to the scope of a trace, which names the network ``ordered``."""
 
 
-class Shrinkable(Protocol[Taken]):
+class Shrinkable[Taken](Protocol):
     """The part of an :class:`.OngoingRun` that shrinking needs."""
 
     def fork(self) -> Self:
@@ -53,7 +50,7 @@ class Shrinkable(Protocol[Taken]):
         """Return whether the run violates ``name`` if it repeats ``cycle`` forever."""
 
 
-class Shrinker(Generic[Step]):
+class Shrinker[Step]:
     """A search for fewer steps that violate the same property.
 
     Attributes:

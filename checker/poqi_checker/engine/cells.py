@@ -10,15 +10,15 @@ needs it.  The compiled search reads the same results (``compiled/cell_steps.py`
 """
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
-from typing import Generic, NamedTuple, Protocol
+from typing import NamedTuple, Protocol
 
 from poqi_checker.budget import check_budget
 from poqi_checker.engine.transition_table import BrokenProperties, Move, Processes, Tables, Vector
-from poqi_checker.system import Event, Message, Observer, Outcome, Seen, Shown, State
+from poqi_checker.system import Observer, Outcome
 from poqi_core.interning import Numbering
 
 
-class CellFacts(NamedTuple, Generic[Message]):
+class CellFacts[Message: Hashable](NamedTuple):
     """What the value of a cell means for a run.
 
     Attributes:
@@ -33,7 +33,7 @@ class CellFacts(NamedTuple, Generic[Message]):
     in_scope: bool = True
 
 
-class Cell(Protocol[State, Message, Seen]):
+class Cell[State: Hashable, Message: Hashable, Seen: Hashable](Protocol):
     """The interface of a cell; its values and its changes can be anything hashable."""
 
     @property
@@ -62,7 +62,9 @@ class Cell(Protocol[State, Message, Seen]):
         ...
 
 
-class Taken(NamedTuple, Generic[State, Event, Message, Shown, Seen]):
+class Taken[State: Hashable, Event: Hashable, Message: Hashable, Shown: Hashable, Seen: Hashable](
+    NamedTuple
+):
     """A step that a process takes.
 
     Attributes:
@@ -77,7 +79,13 @@ class Taken(NamedTuple, Generic[State, Event, Message, Shown, Seen]):
     seen: tuple[Seen, Seen]
 
 
-class Coupling(NamedTuple, Generic[State, Event, Message, Shown, Seen]):
+class Coupling[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+](NamedTuple):
     """The cells of a system, and what its steps do to them.
 
     Attributes:
@@ -116,7 +124,7 @@ class CoupledStep(NamedTuple):
     changes: tuple[tuple[int, int], ...]
 
 
-class CellTable(Generic[State, Message, Seen]):
+class CellTable[State: Hashable, Message: Hashable, Seen: Hashable]:
     """The values of a cell that a search has met, in the form of :class:`.LocalStates`.
 
     Attributes:
@@ -149,7 +157,13 @@ class CellTable(Generic[State, Message, Seen]):
         return number
 
 
-class CoupledProcesses(Processes[State, Event, Message, Shown, Seen]):
+class CoupledProcesses[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+](Processes[State, Event, Message, Shown, Seen]):
     """Processes with cells between them.
 
     Attributes:
@@ -335,7 +349,13 @@ class CoupledProcesses(Processes[State, Event, Message, Shown, Seen]):
         return BrokenProperties(always, if_stuck)
 
 
-def processes_of(
+def processes_of[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+](
     tables: Tables[State, Event, Message, Shown],
     observer: Observer[Shown, Seen],
     coupling: Coupling[State, Event, Message, Shown, Seen] | None,

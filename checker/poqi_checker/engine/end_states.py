@@ -9,8 +9,7 @@ The graph of one process is explored on demand, during the search, and searched 
 :mod:`poqi_checker.engine.state_graph`.
 """
 
-from collections.abc import Container, Sequence
-from typing import Generic
+from collections.abc import Container, Hashable, Sequence
 
 from poqi_checker.engine.fair_cycles import EdgeGraph
 from poqi_checker.engine.graph_functions import (
@@ -21,13 +20,19 @@ from poqi_checker.engine.graph_functions import (
     UNREACHED,
 )
 from poqi_checker.engine.transition_table import Automaton, Edge, Processes, Vector
-from poqi_checker.system import Event, Message, ProcessDelivery, Seen, Shown, State
+from poqi_checker.system import ProcessDelivery
 
 
 class _InvisibleSteps(EdgeGraph):
     """The local states that a process reaches by steps that no other process can observe."""
 
-    def __init__(
+    def __init__[
+        State: Hashable,
+        Event: Hashable,
+        Message: Hashable,
+        Shown: Hashable,
+        Seen: Hashable,
+    ](
         self,
         automaton: Automaton[State, Event, Message, Shown, Seen],
         start: int,
@@ -72,7 +77,13 @@ class _InvisibleSteps(EdgeGraph):
         return [self._edges[edge] for edge in self._fair_cycle(self._ends.component, 0)]
 
 
-class EndStates(Generic[State, Event, Message, Shown, Seen]):
+class EndStates[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+]:
     """The local states in which a process can stay forever, and the cycles that it can repeat.
 
     Each process can be examined alone.  There are finitely many messages, and a sent message stays
@@ -112,7 +123,13 @@ class EndStates(Generic[State, Event, Message, Shown, Seen]):
         return _InvisibleSteps(self._automaton, local, available, known=()).cycle()
 
 
-def endless_cycles(
+def endless_cycles[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+](
     processes: Processes[State, Event, Message, Shown, Seen],
     end_states: Sequence[EndStates[State, Event, Message, Shown, Seen]],
     vector: Vector,

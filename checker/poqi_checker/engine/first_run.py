@@ -4,14 +4,14 @@ The numbers of states and events depend on the order in which an engine has met 
 threads.  The choice therefore goes by their text (:meth:`.System.state_key`).
 """
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Hashable, Iterable
 from functools import cache
 
 from poqi_checker.engine.transition_table import Processes, Vector
-from poqi_checker.system import Event, Message, ProcessDelivery, Seen, Shown, State, ViolatingRun
+from poqi_checker.system import ProcessDelivery, ViolatingRun
 
 
-def violates(
+def violates[State: Hashable, Event: Hashable, Message: Hashable, Shown: Hashable, Seen: Hashable](
     processes: Processes[State, Event, Message, Shown, Seen], name: str, state: Vector
 ) -> bool:
     """Return whether ``state`` violates a property; if that is about the end, as a stuck state."""
@@ -25,7 +25,7 @@ def violates(
     )
 
 
-def first_run(
+def first_run[State: Hashable, Event: Hashable, Message: Hashable, Shown: Hashable, Seen: Hashable](
     processes: Processes[State, Event, Message, Shown, Seen],
     name: str,
     ends: Iterable[Vector],

@@ -13,12 +13,12 @@ can check the budget between calls.  The array ``control`` holds the position at
 """
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, TypeAlias
+from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:  # NumPy is slow to load, and the loops also run on lists.
     from poqi_checker.engine.compiled.array_format import Flags, Int32s, Numbers
 
-Integers: TypeAlias = "list[int] | Numbers | Int32s | Flags"
+type Integers = list[int] | Numbers | Int32s | Flags
 
 PROGRESS, REPEATABLE = 1, 2
 LABEL_BITS = 2

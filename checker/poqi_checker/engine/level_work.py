@@ -7,13 +7,11 @@ decides only how long the answer takes.
 """
 
 import math
-from collections.abc import Iterable, Iterator
+from collections.abc import Hashable, Iterable, Iterator
 from contextlib import contextmanager
-from typing import Generic
 
 from poqi_checker.budget import Budget
 from poqi_checker.engine.transition_table import Processes
-from poqi_checker.system import Event, Message, Seen, Shown, State
 
 _FEWEST_STATES = 100
 """The minimum number of frontier states for which compiled code is faster than plain Python."""
@@ -29,7 +27,13 @@ _MOST_IN_PYTHON = 5_000_000
 """The states from which only the stored ones count, which symmetry makes far fewer."""
 
 
-class LevelWork(Generic[State, Event, Message, Shown, Seen]):
+class LevelWork[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+]:
     """The account of the work of one search.
 
     Attributes:

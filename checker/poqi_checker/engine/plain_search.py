@@ -1,16 +1,21 @@
 """The plain search: all interleavings of events, without a reduction."""
 
-from collections.abc import Iterator, Mapping, Sequence
-from typing import Generic
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 
 from poqi_checker.engine.cells import Coupling, processes_of
 from poqi_checker.engine.end_states import EndStates, endless_cycles
 from poqi_checker.engine.search import StateSpace, Successors
 from poqi_checker.engine.transition_table import Tables, Vector
-from poqi_checker.system import Event, Message, Observer, ProcessDelivery, Seen, Shown, State
+from poqi_checker.system import Observer, ProcessDelivery
 
 
-class Interleavings(StateSpace[Vector, Event], Generic[State, Event, Message, Shown, Seen]):
+class Interleavings[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+](StateSpace[Vector, Event]):
     """The state space of an asynchronous network, with one event at one process per step."""
 
     def __init__(

@@ -13,19 +13,24 @@ The search also skips dominated macro-steps, and forgets messages that no proces
 ``docs/design/reduced-search.md`` explains why no violation is lost.
 """
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import count, pairwise
-from typing import Generic
 
 from poqi_checker.budget import check_budget
 from poqi_checker.engine.end_states import EndStates, endless_cycles
 from poqi_checker.engine.search import StateSpace, Successors
 from poqi_checker.engine.transition_table import Automaton, Edge, Processes, Tables, Vector
-from poqi_checker.system import Event, Message, Observer, ProcessDelivery, Seen, Shown, State
+from poqi_checker.system import Observer, ProcessDelivery
 
 
-class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
+class MacroStepsFrom[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+]:
     """The macro-steps of one process from one local state, computed lazily in order of length.
 
     A macro-step is a sequence of events at one process, of which only the last is visible to
@@ -203,7 +208,13 @@ class MacroStepsFrom(Generic[State, Event, Message, Shown, Seen]):
         raise AssertionError("a macro-step has no path of deliveries")
 
 
-class ProcessMacroSteps(Generic[State, Event, Message, Shown, Seen]):
+class ProcessMacroSteps[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+]:
     """A cache of the macro-steps of one process, filled on demand.
 
     A macro-step is a sequence of events at one process, of which only the last is visible to
@@ -243,7 +254,13 @@ class ProcessMacroSteps(Generic[State, Event, Message, Shown, Seen]):
         return known
 
 
-class MacroSteps(StateSpace[Vector, Event], Generic[State, Event, Message, Shown, Seen]):
+class MacroSteps[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+](StateSpace[Vector, Event]):
     """The state space of an asynchronous network under partial-order reduction.
 
     Each step is a macro-step: a sequence of events at one process, of which only the last is

@@ -1,19 +1,18 @@
 """An unfinished search, as it passes from plain Python to compiled code, or to disk and back."""
 
 from abc import ABC, abstractmethod
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Generic, NamedTuple, TypeAlias
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
+from typing import TYPE_CHECKING, NamedTuple
 
 from poqi_checker.engine.transition_table import Processes, Vector
-from poqi_checker.system import Event, Message, Seen, Shown, State
 
 if TYPE_CHECKING:
     from poqi_checker.engine.compiled.array_format import Numbers
 
-Vectors: TypeAlias = "Sequence[Vector] | Numbers"
+type Vectors = Sequence[Vector] | Numbers
 """Global states, as tuples or as the rows of an array."""
 
-Images: TypeAlias = "Mapping[tuple[int, ...], Sequence[Numbers]]"
+type Images = Mapping[tuple[int, ...], Sequence[Numbers]]
 """A permutation of the fields of a global state -> for each field, the image of each value."""
 
 
@@ -36,7 +35,13 @@ class UnfinishedSearch(NamedTuple):
     images: Images
 
 
-class SavedStates(ABC, Generic[State, Event, Message, Shown, Seen]):
+class SavedStates[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+](ABC):
     """The interface for checkpointing a search, so that it can resume after a crash."""
 
     is_resumed = False

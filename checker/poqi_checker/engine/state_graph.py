@@ -10,9 +10,9 @@ The graph is held in arrays (:mod:`.graph_functions`), which the plain and the c
 
 from abc import ABC, abstractmethod
 from array import array
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Hashable, Iterable, Sequence
 from functools import cache, partial
-from typing import Generic, NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 
@@ -27,11 +27,10 @@ from poqi_checker.engine.graph_functions import (
     UNREACHED,
 )
 from poqi_checker.engine.transition_table import Move, Processes, Vector
-from poqi_checker.system import Event, Message, Seen, Shown, State
 
 _SORTED_AT_ONCE = 1 << 18
 
-Condition: TypeAlias = Callable[[Vector], bool]
+type Condition = Callable[[Vector], bool]
 """A function that returns whether a condition is true in a global state."""
 
 
@@ -70,7 +69,13 @@ class LivenessResult(NamedTuple):
     is_locked: bool = False
 
 
-class StateGraph(EdgeGraph, ABC, Generic[State, Event, Message, Shown, Seen]):
+class StateGraph[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+](EdgeGraph, ABC):
     """The state graph of a finished search; a subclass fills the arrays."""
 
     _first: Numbers
@@ -249,7 +254,13 @@ class StateGraph(EdgeGraph, ABC, Generic[State, Event, Message, Shown, Seen]):
         return path[::-1]
 
 
-class PlainStateGraph(StateGraph[State, Event, Message, Shown, Seen]):
+class PlainStateGraph[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+](StateGraph[State, Event, Message, Shown, Seen]):
     """The state graph of a search in plain Python."""
 
     def __init__(

@@ -10,11 +10,11 @@ import sys
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from importlib.util import resolve_name
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_common.source import parsed
 
-Globals: TypeAlias = Mapping[str, object]
+type Globals = Mapping[str, object]
 """The variables of a module."""
 
 _DEFINITIONS = ast.FunctionDef, ast.AsyncFunctionDef, ast.ClassDef

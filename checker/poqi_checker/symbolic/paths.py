@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from poqi_checker.budget import ExhaustedError
 from poqi_checker.symbolic.terms import Bool, Expr, and_, not_, or_, parts
@@ -17,8 +17,6 @@ from poqi_checker.symbolic.values import (
     serials,
 )
 from poqi_common.source import UnsupportedError
-
-Result = TypeVar("Result")
 
 
 class Problem(NamedTuple):
@@ -79,7 +77,9 @@ class Paths:
         if self.known(condition) is not False:
             self.problems.append(Problem(and_(*self.path, condition), what, *self.place))
 
-    def under(self, condition: Bool, run: Callable[[], Result]) -> list[tuple[Bool, Result]]:
+    def under[Result](
+        self, condition: Bool, run: Callable[[], Result]
+    ) -> list[tuple[Bool, Result]]:
         """Call ``run`` where ``condition`` is true; return that case, or none if it has no end."""
         if (condition := self.known(condition)) is False:
             return []
@@ -116,7 +116,7 @@ class Paths:
         sure = [case for case in x.cases if self.known(case[0]) is True]
         return self.choose(self.mapped(sure or x.cases, run))
 
-    def mapped(
+    def mapped[Result](
         self, cases: Iterable[Case], run: Callable[[Value], Result]
     ) -> list[tuple[Bool, Result]]:
         """Apply ``run`` to the value of each case, under its condition."""

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from functools import cache
 from operator import attrgetter
-from typing import TypeAlias, cast
+from typing import cast
 
 
 @dataclass(eq=False, slots=True, repr=False)
@@ -25,8 +25,8 @@ class Expr:
         raise TypeError("a symbolic value was taken for a constant")
 
 
-Bool: TypeAlias = Expr | bool
-Int: TypeAlias = Expr | int
+type Bool = Expr | bool
+type Int = Expr | int
 
 _terms: dict[tuple[object, ...], Expr] = {}
 _SERIAL, _NEGATION = attrgetter("serial"), attrgetter("negation")

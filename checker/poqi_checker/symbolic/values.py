@@ -7,7 +7,7 @@ of enums, classes and functions, stand for themselves.
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from itertools import count, zip_longest
-from typing import NamedTuple, TypeAlias, TypeGuard
+from typing import NamedTuple, TypeGuard
 
 from poqi_checker.symbolic.terms import (
     Bool,
@@ -25,10 +25,10 @@ from poqi_checker.symbolic.terms import (
 )
 from poqi_common.source import UnsupportedError
 
-Value: TypeAlias = object
-Case: TypeAlias = tuple[Bool, Value]
+type Value = object
+type Case = tuple[Bool, Value]
 """A value, and the condition under which it applies."""
-Path: TypeAlias = frozenset[Expr]
+type Path = frozenset[Expr]
 """The conditions under which a part of the code runs."""
 
 serials = count()

@@ -10,7 +10,7 @@ import re
 from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from importlib.util import find_spec
 from pathlib import Path
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 from warnings import warn
 from zipfile import ZIP_DEFLATED, ZipFile
 
@@ -32,7 +32,7 @@ from poqi_ensembles.report.vote import vote_report
 from poqi_runner.arrays import AnyArray
 from poqi_runner.votes import KeyColumns
 
-Columns: TypeAlias = Mapping[str, Sequence[object]]
+type Columns = Mapping[str, Sequence[object]]
 """A table: name of a column -> its cells, with None for an empty one."""
 
 TABLES = (".csv", ".tsv", ".json", ".jsonl", ".parquet")

@@ -14,7 +14,7 @@ from fractions import Fraction
 from functools import cached_property, partial
 from hashlib import sha256
 from pathlib import Path
-from typing import NamedTuple, NoReturn, TypeAlias, cast
+from typing import NamedTuple, NoReturn, cast
 
 import numpy as np
 
@@ -51,7 +51,7 @@ from poqi_runner.voting.weights import Floats
 ADAPTIVE = "adaptive"
 """Name of the attack whose liars know the true label and the method."""
 
-AttackFunction: TypeAlias = Callable[[Floats, list[int]], object]
+type AttackFunction = Callable[[Floats, list[int]], object]
 """Function from all scores and the liars' numbers to what they send."""
 
 

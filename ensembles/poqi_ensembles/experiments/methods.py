@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from dataclasses import dataclass
 from functools import cached_property
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 
@@ -182,13 +182,13 @@ def apply_rule(
         raise ExperimentError(f"{error}; {advice}") from error.__cause__
 
 
-LocalMethod: TypeAlias = BaselineMethod | FunctionMethod
+type LocalMethod = BaselineMethod | FunctionMethod
 """A method that needs no messages but the scores."""
 
-UsersMethod: TypeAlias = FunctionMethod | InsideMethod
+UsersMethod = FunctionMethod | InsideMethod
 """A method that calls a user's code."""
 
-AnyMethod: TypeAlias = ProtocolMethod | BaselineMethod | UsersMethod
+type AnyMethod = ProtocolMethod | BaselineMethod | UsersMethod
 
 
 def find_protocol(method: AnyMethod) -> ProtocolMethod | None:

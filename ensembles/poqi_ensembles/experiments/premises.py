@@ -11,7 +11,7 @@ import numpy as np
 from numpy.typing import ArrayLike, NDArray
 
 from poqi_core.messages.prediction import ABSTAINS
-from poqi_ensembles.experiments.user_code import Cell, ExperimentError
+from poqi_ensembles.experiments.user_code import ExperimentError
 from poqi_runner.voting.tally import Integers
 
 _PROBES = 128
@@ -33,7 +33,9 @@ class NoCertificateError(ExperimentError):
     """Error for a rule whose worst case cannot be computed; the message says why."""
 
 
-def check_premises(decide: Callable[[NDArray[Cell]], Integers], table: NDArray[Cell]) -> None:
+def check_premises[Cell: np.float64 | np.int64](
+    decide: Callable[[NDArray[Cell]], Integers], table: NDArray[Cell]
+) -> None:
     """Test the rule ``decide``, which has run on ``table``, of shape (models, samples, ...).
 
     Raises:
@@ -58,7 +60,7 @@ def check_premises(decide: Callable[[NDArray[Cell]], Integers], table: NDArray[C
         check_alone(together[company.shape[1] :], expected)
 
 
-def check_same_labels(
+def check_same_labels[Cell: np.float64 | np.int64](
     decide: Callable[[NDArray[Cell]], Integers],
     table: NDArray[Cell],
     labels: Integers,
@@ -88,7 +90,7 @@ def check_alone(outcomes: ArrayLike, expected: ArrayLike) -> None:
         )
 
 
-def _check_repetition(
+def _check_repetition[Cell: np.float64 | np.int64](
     decide: Callable[[NDArray[Cell]], Integers], table: NDArray[Cell], labels: Integers
 ) -> None:
     if not np.array_equal(decide(table), labels):
@@ -97,7 +99,9 @@ def _check_repetition(
         )
 
 
-def _draw_probes(table: NDArray[Cell], count: int, random: np.random.Generator) -> NDArray[Cell]:
+def _draw_probes[Cell: np.float64 | np.int64](
+    table: NDArray[Cell], count: int, random: np.random.Generator
+) -> NDArray[Cell]:
     """Return samples in which the models disagree: each answers one of up to three real ones."""
     models, samples = table.shape[:2]
     sources = random.integers(samples, size=(3, count))
@@ -109,7 +113,7 @@ def _draw_probes(table: NDArray[Cell], count: int, random: np.random.Generator) 
     return np.concatenate([_drop_unanswered(probes), table[:, :1]], axis=1)
 
 
-def _draw_companies(
+def _draw_companies[Cell: np.float64 | np.int64](
     table: NDArray[Cell], count: int, random: np.random.Generator
 ) -> Iterator[NDArray[Cell]]:
     """Yield real samples; then the same with a model that guesses, and one that is silent."""
@@ -125,10 +129,10 @@ def _draw_companies(
             yield _drop_unanswered(company)
 
 
-def _are_votes(table: NDArray[Cell]) -> bool:
+def _are_votes[Cell: np.float64 | np.int64](table: NDArray[Cell]) -> bool:
     return table.ndim == 2
 
 
-def _drop_unanswered(table: NDArray[Cell]) -> NDArray[Cell]:
+def _drop_unanswered[Cell: np.float64 | np.int64](table: NDArray[Cell]) -> NDArray[Cell]:
     """Leave out made-up samples without any vote, which a rule need not expect."""
     return table[:, (table != ABSTAINS).any(axis=0)] if _are_votes(table) else table

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Mapping, Sequence
 from itertools import product
 from statistics import mean
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 
@@ -22,7 +22,7 @@ from poqi_runner.voting.significance import (
     paired_test,
 )
 
-CertifiedShares: TypeAlias = Mapping[tuple[str, tuple[int, ...]], float]
+type CertifiedShares = Mapping[tuple[str, tuple[int, ...]], float]
 """``(title of a method, liars)`` -> the share of samples that stay right, if that is certified."""
 
 

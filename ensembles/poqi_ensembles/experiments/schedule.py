@@ -4,7 +4,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from contextlib import closing
 from itertools import product
 from pathlib import Path
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 
@@ -18,10 +18,10 @@ from poqi_ensembles.experiments.store import RunStore, has_users_code
 from poqi_runner.errors import writing
 from poqi_runner.simulation.attacks import Attack
 
-Runs: TypeAlias = Mapping[tuple[str, str, tuple[int, ...]], Sequence[Measurement]]
+type Runs = Mapping[tuple[str, str, tuple[int, ...]], Sequence[Measurement]]
 """``(title of a method, title of an attack, liars)`` -> the result for each seed."""
 
-_RunKey: TypeAlias = tuple[str, str, tuple[int, ...], int]
+type _RunKey = tuple[str, str, tuple[int, ...], int]
 """A key of :data:`Runs`, and a seed.  A user's function may not be hashable, so it has a title."""
 
 _HONEST = RunSetting(Attacker("", kind=Attack), (), 0)

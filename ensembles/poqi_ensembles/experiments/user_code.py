@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from copy import deepcopy
 from pathlib import Path
-from typing import TypeVar, cast
+from typing import cast
 
 import numpy as np
 from numpy.typing import NDArray
@@ -16,11 +16,6 @@ from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.arrays import AnyArray, zeros
 from poqi_runner.errors import DataError
 from poqi_runner.voting.tally import Integers
-
-Cell = TypeVar("Cell", bound=np.float64 | np.int64)
-"""What a user's function gets for a model and a sample: scores, or a vote."""
-
-_Function = TypeVar("_Function")
 
 _OWN = frozenset({"poqi_ensembles", "poqi_runner"})
 """The packages through which a user's code is called."""
@@ -45,7 +40,7 @@ def naming(who: str) -> Iterator[None]:
         raise ExperimentError(f"{who} raised {type(error).__name__}: {error}{place}") from error
 
 
-def copy_state(function: _Function) -> _Function:
+def copy_state[Function](function: Function) -> Function:
     """Return a copy of an object that can be called, so that no call changes what was given.
 
     A plain function stays itself, with its global variables and its closure.  So does an object
@@ -57,7 +52,7 @@ def copy_state(function: _Function) -> _Function:
         return function
 
 
-def copy_attack(function: _Function) -> _Function:
+def copy_attack[Function](function: Function) -> Function:
     """Do what :func:`copy_state` does, but let the copy share the generators of random numbers.
 
     A copied generator would draw the same numbers in every run.
@@ -76,7 +71,7 @@ def copy_attack(function: _Function) -> _Function:
         return function
 
 
-def call_on_copy(
+def call_on_copy[Cell: np.float64 | np.int64](
     who: str, function: Callable[[NDArray[Cell]], object], table: NDArray[Cell]
 ) -> object:
     """Return what ``function`` makes of a table of scores or votes.

@@ -1,7 +1,7 @@
 """Agreed answers as an array that works wherever a model's own predictions work."""
 
 from collections.abc import Hashable, Sequence
-from typing import TYPE_CHECKING, TypeAlias, TypeVar, cast
+from typing import TYPE_CHECKING, cast
 
 import numpy as np
 from numpy.typing import NDArray
@@ -9,10 +9,8 @@ from numpy.typing import NDArray
 from poqi_ensembles.formats.coded import objects_of
 from poqi_runner.voting.decisions import UNDECIDED
 
-AgreedAnswers: TypeAlias = NDArray[np.int64 | np.bool_ | np.object_]
+type AgreedAnswers = NDArray[np.int64 | np.bool_ | np.object_]
 """Whole numbers, booleans, or any other answers as Python objects."""
-
-_Array = TypeVar("_Array", AgreedAnswers, NDArray[np.float64])
 
 
 class AnswerArray(np.ndarray[tuple[int, ...], np.dtype[np.int64 | np.bool_]]):
@@ -78,7 +76,7 @@ def answers_of(labels: NDArray[np.int64], classes: Sequence[Hashable]) -> Agreed
     return np.asarray(names[labels], np.object_)
 
 
-def in_type(answers: _Array, dtype: str) -> _Array:
+def in_type[Array: (AgreedAnswers, NDArray[np.float64])](answers: Array, dtype: str) -> Array:
     """Return the answers in an estimator's ``dtype``, unless that is empty or would change one.
 
     Texts stay objects, since an array of texts would silently cut a longer one that is stored.
@@ -88,7 +86,7 @@ def in_type(answers: _Array, dtype: str) -> _Array:
     if answers.dtype == dtype or not _can_store(np.dtype(dtype), answers):
         return answers
     typed = np.asarray(answers).astype(dtype)
-    return cast("_Array", typed if typed.dtype.hasobject else typed.view(AnswerArray))
+    return cast("Array", typed if typed.dtype.hasobject else typed.view(AnswerArray))
 
 
 def _can_store(dtype: np.dtype[np.int64 | np.bool_], value: object) -> bool:

@@ -7,7 +7,7 @@ can choose among a few results: that of learned weights, and the same without ea
 
 from collections.abc import Iterator
 from math import exp, lgamma, log, log10, sqrt
-from typing import NamedTuple, TypeAlias, overload
+from typing import NamedTuple, overload
 
 import numpy as np
 from numpy.typing import NDArray
@@ -32,7 +32,7 @@ from poqi_runner.voting.weights import (
     sums_by,
 )
 
-Voters: TypeAlias = NDArray[np.bool_]
+type Voters = NDArray[np.bool_]
 """True for each model that belongs to a set."""
 
 _FIRST_SHARE, _MOST_SHARE, _PASSES = 0.31, 0.36, 8

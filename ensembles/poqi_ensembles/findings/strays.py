@@ -6,7 +6,6 @@ that a liar could raise any share of agreed or right answers by inventing many.
 
 from dataclasses import replace
 from itertools import compress
-from typing import TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -14,10 +13,10 @@ from numpy.typing import NDArray
 from poqi_ensembles.findings.findings import VoteFindings
 from poqi_runner.voting.decisions import Gate
 
-_Findings = TypeVar("_Findings", bound=VoteFindings)
 
-
-def without_strays(findings: _Findings, *, are_boxes: bool = False) -> tuple[_Findings, list[str]]:
+def without_strays[Findings: VoteFindings](
+    findings: Findings, *, are_boxes: bool = False
+) -> tuple[Findings, list[str]]:
     """Return a vote on tags or boxes without the strays, and a sentence on them if there are any.
 
     A tag that is true of some sample is not a stray.  A vote on other answers stays as it is.

@@ -7,14 +7,14 @@ import re
 from collections.abc import Callable, Hashable, Iterable, Sequence
 from contextlib import suppress
 from decimal import Decimal
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
 from poqi_runner.arrays import AnyArray
 
-Indices: TypeAlias = NDArray[np.int64]
+type Indices = NDArray[np.int64]
 """Indices of classes, samples or rows."""
 
 _NUMBER = re.compile(r"[-+]?[0-9]+(\.[0-9]*)?(e[-+][0-9]+)?", re.I)

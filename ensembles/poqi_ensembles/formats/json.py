@@ -5,7 +5,7 @@ from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import accumulate
 from pathlib import Path
-from typing import TextIO, TypeAlias
+from typing import TextIO
 
 from poqi_ensembles.formats.header import name_by_index
 from poqi_ensembles.formats.nested import column_of_objects, column_with_lists, is_scalar
@@ -22,9 +22,9 @@ _MOST_CELLS = 1 << 24
 Beyond it the table has no columns, and only a schema with paths can read the document.
 """
 
-_Record: TypeAlias = Mapping[object, object]
+type _Record = Mapping[object, object]
 
-_Columns: TypeAlias = Mapping[str, Sequence[object]]
+type _Columns = Mapping[str, Sequence[object]]
 
 
 class _Index(list[object]):

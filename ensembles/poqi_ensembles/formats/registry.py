@@ -7,7 +7,6 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
-from typing import TypeAlias
 
 from poqi_ensembles.formats.arrow import SOURCES, read_arrow
 from poqi_ensembles.formats.cells import as_text
@@ -77,7 +76,7 @@ def _json(path: Path, options: TableOptions, _: FileProgress) -> Iterator[Table]
         yield table_of_document(path, document_in(path, text), options)
 
 
-_Reader: TypeAlias = Callable[[Path, TableOptions, FileProgress], Iterator[Table]]
+type _Reader = Callable[[Path, TableOptions, FileProgress], Iterator[Table]]
 
 _READERS: Mapping[str, _Reader] = {
     **dict.fromkeys((".npy", ".npz"), _numpy),

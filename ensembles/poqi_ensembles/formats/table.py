@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from functools import cached_property
 from pathlib import Path
 from types import MappingProxyType
-from typing import NamedTuple, TypeAlias, TypeVar, cast
+from typing import NamedTuple, cast
 from unicodedata import normalize
 
 import numpy as np
@@ -14,12 +14,11 @@ from numpy.typing import NDArray
 from poqi_ensembles.formats.coded import Coded, text_of
 from poqi_runner.arrays import AnyArray
 
-FileProgress: TypeAlias = Callable[[float], object]
+type FileProgress = Callable[[float], object]
 """Progress callback that receives the fraction of a file read so far, from 0 to 1."""
 
-Rows: TypeAlias = NDArray[np.float64]
+type Rows = NDArray[np.float64]
 
-_Cell = TypeVar("_Cell", np.float64, np.int64)
 
 NO_HEADER = -1
 """Value of :attr:`TableOptions.header` if the columns have no names."""
@@ -239,7 +238,7 @@ def is_text(column: AnyArray) -> bool:
     return column.dtype.kind in "UO"
 
 
-def thinned(rows: NDArray[_Cell]) -> NDArray[_Cell]:
+def thinned[Cell: (np.float64, np.int64)](rows: NDArray[Cell]) -> NDArray[Cell]:
     """Return every n-th row, leaving 500 to 1,000 rows; a smaller table keeps all its rows."""
     return rows[:: max(1, len(rows) // ROWS_LOOKED_AT)]
 

@@ -7,7 +7,7 @@ same way.
 
 from collections.abc import Iterator, Sequence
 from itertools import pairwise
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -26,7 +26,7 @@ from poqi_ensembles.kinds.checks import SIGNIFICANT
 from poqi_ensembles.reading.names import MEASURES, words_of
 from poqi_ensembles.reading.spelling import without_common_parts, words
 
-Names: TypeAlias = tuple[str, ...]
+type Names = tuple[str, ...]
 
 ALL_USED = "no column of numbers is left over"
 """Entry of ``Grouping.facts`` for a grouping that uses every numeric column."""

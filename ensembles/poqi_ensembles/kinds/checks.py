@@ -7,7 +7,6 @@ by chance.
 from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from itertools import product
 from statistics import median_low
-from typing import TypeVar
 
 import numpy as np
 from numpy.typing import NDArray
@@ -240,10 +239,9 @@ def _surprise(counts: Indices, rows: Indices, columns: Indices, total: int) -> N
     return np.where(counts > expected[0], (seen * np.log(ratios)).sum(axis=0), 0)
 
 
-_Model = TypeVar("_Model", ModelAnswers, str)
-
-
-def agreeing_by_chance(models: Sequence[_Model], votes: Indices) -> list[_Model]:
+def agreeing_by_chance[Model: (ModelAnswers, str)](
+    models: Sequence[Model], votes: Indices
+) -> list[Model]:
     """Return the few models that agree with the others no more often than by chance.
 
     ``votes`` has the class that each model gives for each sample.

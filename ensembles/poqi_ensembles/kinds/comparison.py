@@ -2,7 +2,7 @@
 
 from collections.abc import Sequence
 from math import isnan
-from typing import Generic, NamedTuple, TypeAlias, TypeVar
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -13,12 +13,10 @@ from poqi_ensembles.findings.liars import mark_liar
 from poqi_runner.arrays import AnyArray
 from poqi_runner.voting.accuracy import VoterRecords
 
-_Result = TypeVar("_Result", covariant=True)
-
-Rows: TypeAlias = Sequence[Sequence[str]]
+type Rows = Sequence[Sequence[str]]
 
 
-class TruthComparison(NamedTuple, Generic[_Result]):
+class TruthComparison[Result](NamedTuple):
     """A vote, and how it compares with the true answers.
 
     Attributes:
@@ -29,7 +27,7 @@ class TruthComparison(NamedTuple, Generic[_Result]):
             have a report of their own.
     """
 
-    result: _Result
+    result: Result
     rows: Rows = ()
     warnings: Sequence[str] = ()
     paragraphs: Sequence[str] = ()

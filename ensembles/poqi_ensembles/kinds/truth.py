@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from functools import partial
 from itertools import compress, product
 from pathlib import Path
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -68,9 +68,9 @@ from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError, setting
 from poqi_runner.votes import NodeAnswers, SparseVotes
 
-LabelNumbers: TypeAlias = NDArray[np.int64]
+type LabelNumbers = NDArray[np.int64]
 
-TextReader: TypeAlias = Callable[[LabelNumbers, Sequence[str]], tuple[LabelNumbers, LabelNumbers]]
+type TextReader = Callable[[LabelNumbers, Sequence[str]], tuple[LabelNumbers, LabelNumbers]]
 """Function ``(samples, true texts)`` -> the classes that each model and these texts state."""
 
 
@@ -246,7 +246,7 @@ class Known(NamedTuple):
         return find_marks({*cells.tolist()}, classes)
 
 
-TruthFinder: TypeAlias = Callable[[TruthSearch, Known], TrueLabels | None]
+type TruthFinder = Callable[[TruthSearch, Known], TrueLabels | None]
 """Function that guesses where the true labels are, and returns them."""
 
 

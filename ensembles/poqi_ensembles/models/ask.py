@@ -11,7 +11,7 @@ from functools import cache as once
 from functools import partial
 from itertools import groupby
 from pathlib import Path
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 from warnings import warn
 
 from poqi_common.progress import TaskProgress
@@ -61,7 +61,7 @@ from poqi_ensembles.models.result import AskedModels
 from poqi_ensembles.reading.doubts import Doubt, Topic, stop_at_doubts
 from poqi_runner.errors import DataError, setting
 
-GivenModels: TypeAlias = Iterable[object] | Mapping[str, object]
+type GivenModels = Iterable[object] | Mapping[str, object]
 """Models in a list, or in a dict by name: each a name, a function, a network or an estimator."""
 
 

@@ -10,7 +10,7 @@ from operator import call
 from threading import get_ident
 from time import monotonic
 from traceback import clear_frames
-from typing import TYPE_CHECKING, Literal, NamedTuple, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Literal, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -23,7 +23,7 @@ from poqi_runner.provenance import Note
 if TYPE_CHECKING:
     from poqi_ensembles.models.tabular.frames import InputFrame
 
-Inputs: TypeAlias = (
+type Inputs = (
     NDArray[np.uint8]
     | NDArray[np.uint16]
     | NDArray[np.int64]
@@ -33,18 +33,17 @@ Inputs: TypeAlias = (
 )
 """Array of inputs along the first axis."""
 
-InputBatch: TypeAlias = Inputs | list[object]
+type InputBatch = Inputs | list[object]
 """What a model gets: an array of numbers or pixels, or a list of texts or records."""
 
-Part: TypeAlias = "slice[int, int, None]"
+type Part = slice[int, int, None]
 """Positions of some inputs in a batch."""
 
-Returned = TypeVar("Returned")
 
-AnswerKind: TypeAlias = Literal["", "classes", "multilabel", "numbers", "texts"]
+type AnswerKind = Literal["", "classes", "multilabel", "numbers", "texts"]
 """What the answers of a model are, by its own configuration; "" if it does not say."""
 
-GivenPreparation: TypeAlias = Mapping[str, object] | Callable[[object], object]
+type GivenPreparation = Mapping[str, object] | Callable[[object], object]
 """Settings such as ``{"resize": 32}``, or a function from a Pillow image to a tensor."""
 
 MODEL_SECONDS = "POQI_MODEL_SECONDS"
@@ -232,7 +231,7 @@ def note_replies(failures: Collection[str], authors: Collection[Author]) -> None
         heard.authors.update(authors)
 
 
-def in_halves(
+def in_halves[Returned](
     call: Callable[[Part], Returned], count: int, seconds: float = inf
 ) -> Iterator[tuple[Part, Returned | Exception]]:
     """Call a model on ``count`` inputs, and yield each part of them with its answer or exception.

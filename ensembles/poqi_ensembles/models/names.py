@@ -7,12 +7,12 @@ from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
 from types import MappingProxyType
-from typing import Literal, NamedTuple, Self, TypeAlias
+from typing import Literal, NamedTuple, Self
 from urllib.parse import parse_qs, unquote_plus, urlsplit
 
 from poqi_common.words import OF_THE_CLIENT, without_passwords
 
-ModelForm: TypeAlias = Literal["function", "server", "chat", "hf", "torchvision", "onnx", "joblib"]
+type ModelForm = Literal["function", "server", "chat", "hf", "torchvision", "onnx", "joblib"]
 
 CACHE = "poqi-outputs"
 """Default folder for the answers of models."""

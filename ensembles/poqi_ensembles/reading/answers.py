@@ -8,7 +8,7 @@ from collections import Counter
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 import numpy as np
 
@@ -22,8 +22,6 @@ _MOST_WARNINGS = 12
 
 _FEWEST_TO_OUTVOTE = 3
 """Number of models from which the vote goes on although one of them has invalid answers."""
-
-_Value = TypeVar("_Value", bound=Hashable)
 
 
 def _no_field(name: str) -> Coded | None:
@@ -175,7 +173,7 @@ class Complaints:
         return tuple(dict.fromkeys([*self._about_models[:_MOST_WARNINGS], *rest, *self._general]))
 
 
-def usual(values: Iterable[_Value]) -> _Value:
+def usual[Value: Hashable](values: Iterable[Value]) -> Value:
     """Return the most frequent value; of equally frequent ones, the first."""
     return Counter(values).most_common(1)[0][0]
 

@@ -4,7 +4,7 @@ import re
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from functools import lru_cache, reduce
 from itertools import accumulate
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 
@@ -17,7 +17,7 @@ from poqi_ensembles.formats.table import Column, Table
 from poqi_ensembles.reading.schema import Schema
 from poqi_runner.errors import DataError
 
-Captured: TypeAlias = Mapping[str, str]
+type Captured = Mapping[str, str]
 """``model``, ``sample`` or ``class`` -> the text for which that placeholder stands."""
 
 WHOLE = "."

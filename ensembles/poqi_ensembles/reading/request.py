@@ -3,19 +3,19 @@
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from pathlib import Path
 from types import MappingProxyType
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_ensembles.reading.schema import FORMS, KIND_OF_ROLE, Schema
 from poqi_ensembles.reading.truth_keys import TruthKeys
 
-Options: TypeAlias = Sequence[str] | Sequence[Sequence[str]] | Mapping[Hashable, Sequence[str]]
+type Options = Sequence[str] | Sequence[Sequence[str]] | Mapping[Hashable, Sequence[str]]
 """Possible answers: one list shared by all questions, or one list per question (in question order,
 or in a dict keyed by question name)."""
 
-Match: TypeAlias = Callable[[str, Sequence[str]], str | None]
+type Match = Callable[[str, Sequence[str]], str | None]
 """Function ``(text, options)`` that returns the option named in the text, or None."""
 
-ReadProgress: TypeAlias = Callable[[float, int], object]
+type ReadProgress = Callable[[float, int], object]
 """Progress callback that receives ``(files read, total files)``; the first can be fractional."""
 
 

@@ -13,7 +13,7 @@ from difflib import get_close_matches
 from functools import partial
 from os import PathLike
 from pathlib import Path
-from typing import NamedTuple, TypeAlias, TypedDict
+from typing import NamedTuple, TypedDict
 
 from poqi_common.arguments import spell_either
 from poqi_common.toml import toml_lines
@@ -46,9 +46,9 @@ _PART = "part"
 
 _PLACEHOLDERS = {"model", "sample", "class"}
 
-Paths: TypeAlias = tuple[str, ...]
+type Paths = tuple[str, ...]
 
-_Given: TypeAlias = str | int | Sequence[str | int]
+type _Given = str | int | Sequence[str | int]
 
 
 class SchemaKeys(TypedDict, total=False):
@@ -78,7 +78,7 @@ class SchemaKeys(TypedDict, total=False):
     trust_labels: bool
 
 
-GivenSchema: TypeAlias = str | PathLike[str] | Mapping[str, object]
+type GivenSchema = str | PathLike[str] | Mapping[str, object]
 """The file of a schema, or its keys as a dict."""
 
 

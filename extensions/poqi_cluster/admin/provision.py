@@ -8,7 +8,6 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from pathlib import Path
 from statistics import median_high
-from typing import TypeVar
 
 from msgspec import structs
 
@@ -43,8 +42,6 @@ from poqi_common.words import without_passwords
 _EVERYWHERE = ("0.0.0.0", "::", "[::]", "*")
 """Values of the setting ``listen`` that hold on any machine."""
 
-Setting = TypeVar("Setting")
-
 
 def only_host(operator: Operator) -> str:
     """Return the machine on which all nodes run.
@@ -57,7 +54,7 @@ def only_host(operator: Operator) -> str:
     return operator.cluster.hosts.pop()
 
 
-def _setting(
+def _setting[Setting](
     operator: Operator, read: Callable[[NodeFolder | NodeStatus], Setting]
 ) -> dict[int, Setting]:
     """Map node numbers to the value of one setting, as far as it is known.

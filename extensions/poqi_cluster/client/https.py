@@ -12,7 +12,6 @@ from http.client import HTTPException, HTTPResponse, HTTPSConnection
 from queue import Empty, SimpleQueue
 from socket import IPPROTO_TCP, SHUT_RDWR, SOCK_STREAM, TCP_NODELAY, getaddrinfo, socket
 from threading import Thread
-from typing import TypeAlias
 
 from aiohappyeyeballs import start_connection
 from msgspec import DecodeError, json
@@ -33,7 +32,7 @@ The client waits ``_PATIENCE`` seconds or ``_TIMES_SLOWER`` times the usual resp
 is longer.  Thus one slow node does not hold up the request.
 """
 
-Document: TypeAlias = Mapping[str, object]
+type Document = Mapping[str, object]
 """JSON object that a node has sent."""
 
 

@@ -4,7 +4,6 @@ from collections import Counter
 from collections.abc import Callable, Sequence
 from contextlib import closing
 from socket import create_connection
-from typing import TypeVar
 
 from poqi_cluster.client.https import NodeRequests, RateError, UnreachableError
 from poqi_cluster.config import ClusterDescription, Member, host_and_port
@@ -27,10 +26,7 @@ _PATIENCE = 3.0
 """Seconds after which a new node that does not answer counts as not running."""
 
 
-Returned = TypeVar("Returned")
-
-
-def wait_for_answer(
+def wait_for_answer[Returned](
     ask: Callable[[], Returned], seconds: float, waits: Callable[[], object]
 ) -> Returned:
     """Call ``ask``, retrying for as long as no node can be reached.

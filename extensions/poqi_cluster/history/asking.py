@@ -7,16 +7,12 @@ from dataclasses import dataclass, field
 from queue import Empty, SimpleQueue
 from threading import Thread
 from time import monotonic
-from typing import Generic, TypeVar
 
 from poqi_cluster.errors import ClusterError
 
-Node = TypeVar("Node")
-Answer = TypeVar("Answer")
-
 
 @dataclass
-class Answers(Generic[Node, Answer]):
+class Answers[Node, Answer]:
     """What became of a question at each node that was asked.
 
     Attributes:
@@ -30,7 +26,7 @@ class Answers(Generic[Node, Answer]):
     silent: list[Node] = field(default_factory=list)
 
 
-def ask_nodes(
+def ask_nodes[Node, Answer](
     nodes: Iterable[Node],
     ask: Callable[[Node], Answer],
     patience: Callable[[Collection[Answer]], float] = lambda found: math.inf,
@@ -83,7 +79,7 @@ def ask_nodes(
     return answers
 
 
-def at_each(nodes: Iterable[Node], work: Callable[[Node], object]) -> None:
+def at_each[Node](nodes: Iterable[Node], work: Callable[[Node], object]) -> None:
     """Call ``work`` for all nodes at once, wait for all, and raise the first error if any."""
     for error in ask_nodes(nodes, work).failed.values():
         raise error

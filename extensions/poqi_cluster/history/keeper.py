@@ -5,7 +5,6 @@ import math
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TypeAlias
 
 from poqi_cluster.config import NodeFolder
 from poqi_cluster.decision import Answers, DecidedBatch
@@ -28,9 +27,7 @@ from poqi_cluster.network.wire import (
 from poqi_common.words import counted
 from poqi_traces.text.words import node_names
 
-HistoryFrame: TypeAlias = (
-    HeadFrame | HeadSignatureFrame | FetchEntriesFrame | EntriesFrame | ClockFrame
-)
+HistoryFrame = HeadFrame | HeadSignatureFrame | FetchEntriesFrame | EntriesFrame | ClockFrame
 """Any message about the history."""
 
 _SAVE_EVERY = 1.0

@@ -11,20 +11,18 @@ that has no collisions.  The caller verifies signatures, and passes on who has s
 
 from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from functools import reduce
-from typing import Generic, NamedTuple, TypeAlias, TypeVar
+from typing import NamedTuple
 
 from poqi_core.config import Config
 from poqi_core.messages.message_types import DecisionProof
 from poqi_core.messages.prediction import Label, labels_of
 from poqi_core.messages.valid_evidence import number_of_inputs
 
-Hash = TypeVar("Hash")
-
-Span: TypeAlias = tuple[int, int]
+type Span = tuple[int, int]
 """The entries of a subtree, as the position of the first one and the position after the last."""
 
 
-class Leaf(NamedTuple, Generic[Hash]):
+class Leaf[Hash](NamedTuple):
     """The place of an entry in the run of the protocol, and the hashes of its content.
 
     Attributes:
@@ -46,7 +44,7 @@ class Leaf(NamedTuple, Generic[Hash]):
         return self.sample == self.following
 
 
-class Hashing(NamedTuple, Generic[Hash]):
+class Hashing[Hash](NamedTuple):
     """The two hash functions of a Merkle tree: for a leaf, and for two subtrees side by side."""
 
     leaf: Callable[[Leaf[Hash]], Hash]
@@ -62,7 +60,7 @@ def spans(begin: int, end: int) -> Iterator[Span]:
         begin += width
 
 
-class Tree(NamedTuple, Generic[Hash]):
+class Tree[Hash](NamedTuple):
     """A Merkle tree, reduced to what it needs to grow: the hash of each of its :func:`spans`."""
 
     size: int = 0
@@ -80,7 +78,7 @@ class Tree(NamedTuple, Generic[Hash]):
         return reduce(lambda right, left: hashing.join(left, right), reversed(self.peaks))
 
 
-class Head(NamedTuple, Generic[Hash]):
+class Head[Hash](NamedTuple):
     """A claim that the history named ``origin`` begins with ``size`` entries of this ``root``."""
 
     origin: str
@@ -88,7 +86,7 @@ class Head(NamedTuple, Generic[Hash]):
     root: Hash
 
 
-class Ledger(NamedTuple, Generic[Hash]):
+class Ledger[Hash](NamedTuple):
     """The end of a node's history.
 
     Attributes:
@@ -134,7 +132,7 @@ def origin_after(origin: str, unused: str, *, is_agreed: bool) -> str:
     return origin if is_agreed else unused
 
 
-def opened(
+def opened[Hash](
     stored: Ledger[Hash], origin: str, members: Leaf[Hash], *, is_first: bool
 ) -> Ledger[Hash]:
     """Return the ledger with which a node begins an epoch, or starts again in it.
@@ -152,17 +150,21 @@ def opened(
     return Ledger(origin, Tree())
 
 
-def follows(ledger: Ledger[Hash], leaf: Leaf[Hash]) -> bool:
+def follows[Hash](ledger: Ledger[Hash], leaf: Leaf[Hash]) -> bool:
     """Return whether ``leaf`` is the next entry of the ledger, with no gap before it."""
     return (leaf.epoch, leaf.sample) == (ledger.epoch + leaf.begins_epoch, ledger.sample)
 
 
-def _with_leaf(hashing: Hashing[Hash], ledger: Ledger[Hash], leaf: Leaf[Hash]) -> Ledger[Hash]:
+def _with_leaf[Hash](
+    hashing: Hashing[Hash], ledger: Ledger[Hash], leaf: Leaf[Hash]
+) -> Ledger[Hash]:
     tree = ledger.tree.plus(hashing, hashing.leaf(leaf))
     return Ledger(ledger.origin, tree, leaf.epoch, leaf.following)
 
 
-def appended(hashing: Hashing[Hash], ledger: Ledger[Hash], leaf: Leaf[Hash]) -> Ledger[Hash] | None:
+def appended[Hash](
+    hashing: Hashing[Hash], ledger: Ledger[Hash], leaf: Leaf[Hash]
+) -> Ledger[Hash] | None:
     """Return the ledger with one more entry; None if the entry is not the next one.
 
     A ledger therefore never has a gap, and a node may sign the head of any ledger that it has had.
@@ -170,7 +172,7 @@ def appended(hashing: Hashing[Hash], ledger: Ledger[Hash], leaf: Leaf[Hash]) -> 
     return _with_leaf(hashing, ledger, leaf) if follows(ledger, leaf) else None
 
 
-def released(
+def released[Hash](
     hashing: Hashing[Hash], ledger: Ledger[Hash], held: Iterable[Leaf[Hash]]
 ) -> Iterator[Ledger[Hash] | None]:
     """Append a node's own entries up to the first gap, and yield the ledger after each.
@@ -185,7 +187,7 @@ def released(
         yield after
 
 
-def may_sign(hashing: Hashing[Hash], had: Ledger[Hash], head: Head[Hash]) -> bool:
+def may_sign[Hash](hashing: Hashing[Hash], had: Ledger[Hash], head: Head[Hash]) -> bool:
     """Return whether a node that has ``had`` this ledger may add its signature to ``head``."""
     return had.tree.size > 0 and had.head(hashing) == head
 
@@ -195,7 +197,7 @@ def is_vouched(faults: int, signers: Collection[int]) -> bool:
     return len(signers) > faults
 
 
-def grows_to(
+def grows_to[Hash](
     hashing: Hashing[Hash], tree: Tree[Hash], hashes: Sequence[Hash], head: Head[Hash]
 ) -> bool:
     """Return whether ``tree`` is a beginning of the tree of ``head``.
@@ -211,7 +213,7 @@ def grows_to(
     return tree.root(hashing) == head.root
 
 
-class Offer(NamedTuple, Generic[Hash]):
+class Offer[Hash](NamedTuple):
     """Entries that a peer sends to a node that lacks them.
 
     Attributes:
@@ -231,7 +233,7 @@ class Offer(NamedTuple, Generic[Hash]):
     base: Tree[Hash] | None = None
 
 
-def taken(
+def taken[Hash](
     hashing: Hashing[Hash], faults: int, ledger: Ledger[Hash], offer: Offer[Hash]
 ) -> list[Ledger[Hash]]:
     """Return the ledger after each offered leaf that a node accepts; it stops at the first other.

@@ -4,7 +4,7 @@ import math
 from collections import deque
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from itertools import count
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_cluster.history.declarations import declared_in
 from poqi_cluster.history.entry import INDEX_SLACK, DecisionBody, EpochKeys, MembersBody
@@ -66,7 +66,7 @@ class ListedModel(NamedTuple):
     model: DeclaredModel
 
 
-Listed: TypeAlias = ListedInput | ListedMembers | ListedModel
+type Listed = ListedInput | ListedMembers | ListedModel
 
 
 class Selection(NamedTuple):

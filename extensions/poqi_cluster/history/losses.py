@@ -10,7 +10,7 @@ from bisect import bisect_right
 from collections.abc import Callable, Iterator, Mapping
 from functools import cache
 from time import time
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from msgspec import UNSET
 
@@ -47,7 +47,7 @@ class _Moment(NamedTuple):
         return _Moment(min(self.size, other.size), min(self.time, other.time))
 
 
-_Explains: TypeAlias = Callable[[float, _Moment], bool]
+type _Explains = Callable[[float, _Moment], bool]
 """Test of whether a limit, given with its last moment, has let a node prune."""
 
 

@@ -7,7 +7,7 @@ import math
 import re
 from collections.abc import Mapping
 from pathlib import Path
-from typing import Annotated, ClassVar, Generic, TypeAlias, TypeVar, get_args
+from typing import Annotated, ClassVar, get_args
 
 from msgspec import Meta, Struct, convert
 
@@ -22,10 +22,8 @@ _MOST_BYTES = 1 << 22
 _MOST_CHECKED = 1 << 30
 """Bytes up to which the structure of a file can be checked before an auditor gives up waiting."""
 
-Found = TypeVar("Found", bound=Struct)
 
-
-class HistoryQuery(Struct, Generic[Found], frozen=True, forbid_unknown_fields=True):
+class HistoryQuery[Found: Struct](Struct, frozen=True, forbid_unknown_fields=True):
     """A question; its fields are the parameters of the route :attr:`route`."""
 
     route: ClassVar[str]
@@ -160,9 +158,7 @@ class LimitsQuery(HistoryQuery[NotedLimits], frozen=True):
         return NotedLimits(file.limits())
 
 
-AnyQuery: TypeAlias = (
-    ExtentQuery | EntriesQuery | HashesQuery | SearchQuery | DamageQuery | LimitsQuery
-)
+AnyQuery = ExtentQuery | EntriesQuery | HashesQuery | SearchQuery | DamageQuery | LimitsQuery
 
 _QUERIES = {kind.route: kind for kind in get_args(AnyQuery)}
 

@@ -20,7 +20,7 @@ from poqi_cluster.client.cluster import Cluster
 from poqi_cluster.client.https import NodeRequests, UnreachableError
 from poqi_cluster.config import NODE_FILE, ClusterDescription, NodeFolder, read_node_file
 from poqi_cluster.errors import ClusterError
-from poqi_cluster.history.asking import Answer, Answers, ask_nodes
+from poqi_cluster.history.asking import Answers, ask_nodes
 from poqi_cluster.history.checkpoint import SignedHead
 from poqi_cluster.history.entry import CheckedEntry, EntryChecker, body_of, time_of
 from poqi_cluster.history.ledger import Head, Span
@@ -230,7 +230,7 @@ class HistoryReader:
         tiles = set[int]().union(*files.found.values(), *nodes.found.values())
         return sorted(tile for tile in tiles if tile * TILE < self.head.size + TILE)
 
-    def _ask_in_turn(
+    def _ask_in_turn[Answer](
         self,
         replicas: Iterable[Replica],
         ask: Callable[[Replica], Answer],
@@ -245,7 +245,7 @@ class HistoryReader:
             replica.is_silent = True
         return answers
 
-    def first_proof(self, prove: Callable[[Replica], Answer]) -> Answer | None:
+    def first_proof[Answer](self, prove: Callable[[Replica], Answer]) -> Answer | None:
         """Return the first result of ``prove`` at any node; it raises a ``ValueError`` if wrong."""
         answers = self._ask_in_turn(self.readable(), prove, lambda found: 0.0)
         return next(iter(answers.found.values()), None)

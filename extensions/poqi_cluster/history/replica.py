@@ -5,7 +5,7 @@ from contextlib import closing, suppress
 from pathlib import Path
 from urllib.parse import urlencode
 
-from msgspec import ValidationError, convert, structs
+from msgspec import Struct, ValidationError, convert, structs
 
 from poqi_cluster.client.https import NodeRequests, UnreachableError
 from poqi_cluster.errors import ClusterError
@@ -16,7 +16,6 @@ from poqi_cluster.history.queries import (
     EntriesQuery,
     ExtentQuery,
     FileDamage,
-    Found,
     FoundTiles,
     HashesQuery,
     HistoryQuery,
@@ -83,13 +82,15 @@ class Replica:
         except ClusterError as error:
             self.failure = error
 
-    def _ask(self, query: HistoryQuery[Found], kind: type[Found]) -> Found:
+    def _ask[Found: Struct](self, query: HistoryQuery[Found], kind: type[Found]) -> Found:
         if self.file is not None:
             return query.answer_from(self.file)
         is_long = isinstance(query, SearchQuery | DamageQuery)
         return self._ask_node(query, kind, PATIENCE if is_long else self.patience)
 
-    def _ask_node(self, query: HistoryQuery[Found], kind: type[Found], seconds: float) -> Found:
+    def _ask_node[Found: Struct](
+        self, query: HistoryQuery[Found], kind: type[Found], seconds: float
+    ) -> Found:
         assert self._node is not None
         requests, number = self._node
         given = {name: value for name, value in structs.asdict(query).items() if value is not None}

@@ -5,15 +5,13 @@ from collections.abc import Callable
 from contextlib import suppress
 from importlib.util import cache_from_source
 from pathlib import Path
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from poqi_cluster.network.wire import LONGEST_MODEL
 from poqi_common.words import without_passwords
 from poqi_ensembles.models.functions import file_of
 from poqi_ensembles.models.load import digest_of
 from poqi_ensembles.models.names import form_of
-
-Loaded = TypeVar("Loaded")
 
 _BYTECODE_HEADER = 16
 """Number of bytes before the code in a ``.pyc`` file (PEP 552)."""
@@ -35,7 +33,7 @@ class DeclaredModel(NamedTuple):
         return cls(name, digest_of(model) if digest is None else digest)
 
 
-def with_digest(model: str, load: Callable[[], Loaded]) -> tuple[Loaded, str | None]:
+def with_digest[Loaded](model: str, load: Callable[[], Loaded]) -> tuple[Loaded, str | None]:
     """Load a model, and return it with its digest; None if its file was replaced meanwhile."""
     before = digest_of(model)
     source = file_of(model) if form_of(model) == "function" else None

@@ -10,7 +10,7 @@ from collections.abc import Sequence
 from decimal import Decimal
 from math import isfinite
 from numbers import Real
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -23,9 +23,9 @@ from poqi_ensembles.formats.frames import without_tensors
 from poqi_ensembles.kinds.classes.scores import ScoreKind, best_classes
 from poqi_ensembles.reading.containers import answers_of
 
-Labels: TypeAlias = tuple[Label, ...]
+type Labels = tuple[Label, ...]
 
-Numbers: TypeAlias = NDArray[np.float64]
+type Numbers = NDArray[np.float64]
 
 DECIMALS = 6
 """Default number of decimals to which the answers of models are rounded."""

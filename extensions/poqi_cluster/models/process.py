@@ -16,7 +16,7 @@ from contextlib import suppress
 from copy import copy
 from multiprocessing import resource_tracker
 from multiprocessing.connection import Connection
-from typing import Generic, Self, TypeAlias, TypeVar, cast
+from typing import Self, cast
 
 from poqi_cluster.errors import ClusterError
 from poqi_ensembles.models.model import ModelLoadError, reason_of
@@ -33,13 +33,11 @@ _LATE_CALLS = 0.1
 The delay lets calls that are scheduled, but have not begun yet, still reach the process.
 """
 
-Argument = TypeVar("Argument")
-Returned = TypeVar("Returned")
 
-Loader: TypeAlias = Callable[[], tuple[Callable[[Argument], Returned], str | None]]
+type Loader[Argument, Returned] = Callable[[], tuple[Callable[[Argument], Returned], str | None]]
 """Function that runs in the new process, and returns the function to call and its version."""
 
-_Reply: TypeAlias = tuple[str | None, object]
+type _Reply = tuple[str | None, object]
 """What the process sends: an error message, or None and a result."""
 
 
@@ -61,7 +59,7 @@ def _become_ordinary(group: int) -> None:
     multiprocessing.set_start_method(None, force=True)  # Spawning has made itself the default.
 
 
-def _serve(
+def _serve[Argument, Returned](
     connection: Connection[_Reply, Argument], load: Loader[Argument, Returned], group: int
 ) -> None:
     """Load the function, call it for each argument that arrives, and send back what it returns.
@@ -91,7 +89,7 @@ class ProcessEndedError(ClusterError):
     """Error for a call during which the process crashed, or was killed on timeout."""
 
 
-class FunctionProcess(Generic[Argument, Returned]):
+class FunctionProcess[Argument, Returned]:
     """Function that runs in its own subprocess, one call at a time.
 
     Attributes:

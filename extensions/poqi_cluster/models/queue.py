@@ -11,7 +11,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, field
-from typing import TypeAlias, cast
+from typing import cast
 
 import numpy as np
 
@@ -59,7 +59,7 @@ _TOO_SLOW = 0.1
 
 _MOST_ANSWERED_CLIENTS = 1_000
 
-ClientId: TypeAlias = tuple[int, str]
+type ClientId = tuple[int, str]
 """Identity of a client: (number of the client's node, the client's name at that node)."""
 
 

@@ -8,7 +8,7 @@ of a batch.
 import struct
 from fractions import Fraction
 from hashlib import blake2b
-from typing import Annotated, TypeAlias
+from typing import Annotated
 
 from msgspec import Meta, MsgspecError, Struct, msgpack
 
@@ -44,7 +44,7 @@ LONGEST_NAME = 64
 LONGEST_MODEL, MOST_DECLARATIONS = 500, 128
 """Maximum number of characters in the declared name of a model, and of declarations in a batch."""
 
-Position: TypeAlias = Annotated[int, Meta(ge=0, le=1 << 62)]
+Position = Annotated[int, Meta(ge=0, le=1 << 62)]
 """Position of an entry in a history, or a number of entries."""
 
 
@@ -284,7 +284,7 @@ class EntriesFrame(Struct, array_like=True, frozen=True, tag=16):
     subtrees: tuple[bytes, ...] = ()
 
 
-Frame: TypeAlias = (
+Frame = (
     MessageFrame
     | BatchFrame
     | InputsFrame

@@ -8,7 +8,6 @@ import tomllib
 from collections.abc import Mapping
 from pathlib import Path
 from types import MappingProxyType
-from typing import TypeVar
 
 from msgspec import Struct, convert, json, to_builtins
 
@@ -49,9 +48,6 @@ def check_format(document: Mapping[str, object], newest: int = FORMAT) -> None:
         raise ValueError(reason)
 
 
-Content = TypeVar("Content")
-
-
 def toml_table(
     content: Struct, before: Mapping[str, object] = MappingProxyType({}), format: int = FORMAT
 ) -> dict[str, object]:
@@ -76,7 +72,7 @@ def toml_content(file: Path) -> Mapping[str, object]:
     return tomllib.loads(read_text(file)) if file.exists() else {}
 
 
-def read_table(file: Path, kind: type[Content], newest: int = FORMAT) -> Content:
+def read_table[Content](file: Path, kind: type[Content], newest: int = FORMAT) -> Content:
     """Read a TOML file as an object of the type ``kind``.
 
     Raises:
@@ -90,7 +86,7 @@ def read_table(file: Path, kind: type[Content], newest: int = FORMAT) -> Content
         raise ClusterError(f"{file} cannot be used: {error}") from None
 
 
-def from_json(text: bytes | str, kind: type[Content]) -> Content:
+def from_json[Content](text: bytes | str, kind: type[Content]) -> Content:
     """Decode a JSON document as an object of the type ``kind``.
 
     Raises:
@@ -100,7 +96,7 @@ def from_json(text: bytes | str, kind: type[Content]) -> Content:
     return json.decode(text, type=kind)
 
 
-def read_json(file: Path, kind: type[Content]) -> Content:
+def read_json[Content](file: Path, kind: type[Content]) -> Content:
     """Read a JSON file as an object of the type ``kind``.
 
     Raises:

@@ -3,8 +3,6 @@
 A *ballot* is one attempt of the nodes to decide a batch of inputs.
 """
 
-from typing import TypeAlias
-
 from msgspec import Struct
 
 from poqi_cluster.inputs import batch_digest
@@ -92,12 +90,10 @@ class FlushedEntry(Struct, array_like=True, frozen=True, tag=105):
     """
 
 
-JournalEntry: TypeAlias = (
-    StateFrame | UnsignedBallotEntry | MessageEntry | ClassifiedEntry | TimerEntry
-)
+JournalEntry = StateFrame | UnsignedBallotEntry | MessageEntry | ClassifiedEntry | TimerEntry
 """Event at a node, or a checkpoint from which the node can resume."""
 
-AnyEntry: TypeAlias = JournalEntry | WriterEntry | FlushedEntry
+AnyEntry = JournalEntry | WriterEntry | FlushedEntry
 
 
 def event_of(

@@ -17,10 +17,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from pathlib import Path
 from types import TracebackType
-from typing import BinaryIO, Generic, NoReturn, Self, TypeVar, cast
-
-Job = TypeVar("Job")
-Result = TypeVar("Result")
+from typing import BinaryIO, NoReturn, Self, cast
 
 _LEAST_PATIENCE, _MOST_PATIENCE = 2, 60
 _PAUSE = 0.1
@@ -46,7 +43,7 @@ def patience_since(began: float) -> float:
     return min(_LEAST_PATIENCE + time.monotonic() - began, _MOST_PATIENCE)
 
 
-class FreshProcess(Generic[Job, Result]):
+class FreshProcess[Job, Result]:
     """A context in which some jobs can be done once, each as if nothing had run since its start.
 
     Jobs and results must be picklable.  If no fork works, this process does the jobs.

@@ -18,12 +18,12 @@ from poqi_checker.verdict import Verdict
 from poqi_custom.network.assembly import TooManyLiesError
 from poqi_custom.network.byzantine import InventedLies
 from poqi_custom.processes.errors import NO_ERROR
-from poqi_custom.properties.safety import Kind
+from poqi_custom.processes.process import Process
 from poqi_custom.runs.result import Findings, ModelResult
 from poqi_custom.search.explore import ProtocolRuns
 
 
-def with_invented_numbers(
+def with_invented_numbers[Kind: Process](
     found: Findings, choices: Sequence[ProtocolRuns[Kind]], engine: str, budget: Budget
 ) -> tuple[Findings, bool]:
     """Return ``found`` with what invented values violate, and whether every run was searched.
@@ -60,7 +60,7 @@ def with_invented_numbers(
     return found, is_complete and not has_new_error
 
 
-def _has_invented_lies(runs: ProtocolRuns[Kind], budget: Budget) -> bool:
+def _has_invented_lies[Kind: Process](runs: ProtocolRuns[Kind], budget: Budget) -> bool:
     """Return whether one choice of liars has more lies here than in the main search."""
     with bounded_by(budget):
         lies = runs.lies.told_by(runs.faults.lying)

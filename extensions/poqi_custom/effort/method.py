@@ -2,7 +2,6 @@
 
 from abc import ABC, abstractmethod
 from dataclasses import dataclass
-from typing import TypeAlias
 
 from poqi_custom.runs.result import Findings, ModelResult
 
@@ -37,7 +36,7 @@ class GaveUp:
     """The method can add nothing."""
 
 
-Outcome: TypeAlias = Paused | Advanced | Violated | Holds | Finished | GaveUp
+type Outcome = Paused | Advanced | Violated | Holds | Finished | GaveUp
 
 
 class RacingMethod(ABC):

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Generic
+from typing import TYPE_CHECKING
 
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by, check_budget
 from poqi_common.words import counted
@@ -15,7 +15,7 @@ from poqi_custom.effort.method import (
     RacingMethod,
     Violated,
 )
-from poqi_custom.properties.safety import Kind
+from poqi_custom.processes.process import Process
 from poqi_custom.runs.result import Findings, results_if_complete
 from poqi_custom.search.explore import ProtocolRuns
 
@@ -23,7 +23,7 @@ if TYPE_CHECKING:
     from poqi_custom.proof.prover import Prover
 
 
-class Proof(RacingMethod, Generic[Kind]):
+class Proof[Kind: Process](RacingMethod):
     """One proof for all choices of faulty processes."""
 
     def __init__(self, choices: Sequence[ProtocolRuns[Kind]], budget: Budget) -> None:

@@ -10,7 +10,7 @@ from collections import deque
 from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from typing import Generic, Protocol, cast
+from typing import Protocol, cast
 
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by
 from poqi_common.words import counted
@@ -22,9 +22,8 @@ from poqi_custom.effort.method import (
     Paused,
     RacingMethod,
 )
-from poqi_custom.processes.process import Packet
+from poqi_custom.processes.process import Packet, Process
 from poqi_custom.processes.text import value_as_text
-from poqi_custom.properties.safety import Kind
 from poqi_custom.runs.result import Findings, merged, results_if_complete
 from poqi_custom.search.explore import ProtocolRuns, SearchStore
 from poqi_custom.steps.growth import growing_lies
@@ -42,7 +41,7 @@ class SearchStores(Protocol):
 
 
 @dataclass
-class _Round(Generic[Kind]):
+class _Round[Kind: Process]:
     """The search that is at work; liars learn from it when its round ends.
 
     Attributes:
@@ -55,7 +54,7 @@ class _Round(Generic[Kind]):
     work: float
 
 
-class Sweep(RacingMethod, Generic[Kind]):
+class Sweep[Kind: Process](RacingMethod):
     """The searches of all choices of faulty processes, which share their lies.
 
     Attributes:

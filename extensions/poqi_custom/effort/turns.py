@@ -7,7 +7,6 @@ import math
 from collections.abc import Callable, Generator
 from contextlib import closing
 from dataclasses import replace
-from typing import Generic
 
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.shares import WITHOUT_SYNCHRONY
@@ -27,7 +26,7 @@ from poqi_custom.effort.proof_turns import Proof
 from poqi_custom.effort.random_turns import RandomTurns
 from poqi_custom.effort.sweep import Sweep
 from poqi_custom.fuzzing.series import CheckRuns
-from poqi_custom.properties.safety import Kind
+from poqi_custom.processes.process import Process
 from poqi_custom.runs.result import Findings, ModelResult
 
 ONLY_WHOLE = (
@@ -37,7 +36,7 @@ ONLY_WHOLE = (
 """Note on verdicts for which the lies had to be limited."""
 
 
-class CheckTurns(Generic[Kind]):
+class CheckTurns[Kind: Process]:
     """All methods of one check, and the order in which they work."""
 
     def __init__(

@@ -5,10 +5,10 @@ faster on a small frontier, as in a long chain of messages: compiled code takes 
 frontier of one state as for a hundred.
 """
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterator, Mapping
 from itertools import islice
 from operator import ne
-from typing import TYPE_CHECKING, Generic
+from typing import TYPE_CHECKING
 
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by
 from poqi_checker.engine.cells import Coupling
@@ -18,17 +18,7 @@ from poqi_checker.engine.plain_search import Interleavings
 from poqi_checker.engine.resume import SavedStates, UnfinishedSearch
 from poqi_checker.engine.search import Search
 from poqi_checker.engine.transition_table import Tables, Vector
-from poqi_checker.system import (
-    Alike,
-    Event,
-    Exploration,
-    Message,
-    Observer,
-    Seen,
-    Shown,
-    State,
-    ViolatingRun,
-)
+from poqi_checker.system import Alike, Exploration, Observer, ViolatingRun
 
 if TYPE_CHECKING:
     from poqi_checker.engine.compiled.search import FastEngine
@@ -55,7 +45,13 @@ def _are_ready(*, has_cells: bool, for_liveness: bool) -> bool:
     return are_ready(has_cells=has_cells, for_liveness=for_liveness)
 
 
-class FastSearch(Generic[State, Event, Message, Shown, Seen]):
+class FastSearch[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+]:
     """A search of all interleavings that starts in plain Python and may switch to compiled code.
 
     Attributes:

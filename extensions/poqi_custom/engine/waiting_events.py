@@ -12,7 +12,7 @@ these runs are unfair, they would satisfy any property, so a lock is reported.
 """
 
 from collections import defaultdict, deque
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Sequence
 from typing import cast
 
 import numpy as np
@@ -29,10 +29,15 @@ from poqi_checker.engine.graph_functions import (
     Integers,
 )
 from poqi_checker.engine.state_graph import PlainStateGraph
-from poqi_checker.system import Event, Message, Seen, Shown, State
 
 
-class GraphWithWaitingEvents(PlainStateGraph[State, Event, Message, Shown, Seen]):
+class GraphWithWaitingEvents[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+](PlainStateGraph[State, Event, Message, Shown, Seen]):
     """A state graph whose fair cycles starve no event."""
 
     @property

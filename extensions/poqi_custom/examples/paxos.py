@@ -8,7 +8,7 @@ stall forever.
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import combinations, product
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.model import Model
 from poqi_checker.system import EverSeen as Seen
@@ -91,7 +91,7 @@ class Action(NamedTuple):
         return f"receives {message}"
 
 
-Step: TypeAlias = Outcome[Local, Message, Vote]
+type Step = Outcome[Local, Message, Vote]
 
 
 class Paxos(System[Local, Action, Message, Vote]):

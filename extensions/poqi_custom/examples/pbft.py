@@ -17,7 +17,7 @@ The model checks only safety (all decisions are equal), not liveness.
 
 from collections.abc import Collection, Iterable, Sequence
 from itertools import product
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.model import Model
 from poqi_checker.system import EverSeen as Seen
@@ -108,7 +108,7 @@ class Action(NamedTuple):
         return f"accepts a pre-prepare of {self.vote}{proof}"
 
 
-Step: TypeAlias = Outcome[Local, Message, Vote]
+type Step = Outcome[Local, Message, Vote]
 
 
 class Pbft(System[Local, Action, Message, Vote]):

@@ -9,7 +9,7 @@ far.  Echoes of faulty processes can arrive at any time.
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from itertools import chain, combinations
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.model import Model
 from poqi_checker.system import EverSeen as Seen
@@ -61,7 +61,7 @@ class Reception(NamedTuple):
         return f"hears the echo of {senders}{accepts} ({self.action})"
 
 
-Step: TypeAlias = Outcome[Local, Echo, str]
+type Step = Outcome[Local, Echo, str]
 
 ACTIONS = ("UponV1", "UponNonFaulty", "UponAcceptNotSentBefore", "UponAcceptSentBefore")
 """The ways in which a process can react to echoes: send its own echo, accept, or both.

@@ -7,7 +7,7 @@ resource manager that aborts of its own accord tells nobody.
 """
 
 from collections.abc import Collection, Iterable, Sequence
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.model import Model
 from poqi_checker.system import EverSeen as Seen
@@ -60,7 +60,7 @@ class Action(NamedTuple):
         return f"receives {self.about} from {_name(self.about.sender)}"
 
 
-Step: TypeAlias = Outcome[Local, Message, str]
+type Step = Outcome[Local, Message, str]
 
 
 class TwoPhaseCommit(System[Local, Action, Message, str]):

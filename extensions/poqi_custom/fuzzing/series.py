@@ -4,7 +4,7 @@ import time
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.budget import Budget, Resource, bounded_by, work_so_far
 from poqi_checker.random_runs import Note, RunSource, Series
@@ -19,7 +19,7 @@ from poqi_custom.processes.probes import Probes
 from poqi_custom.runs.result import NOT_REPEATED, Findings
 from poqi_traces.custom.trace import ToldRun
 
-RandomFind: TypeAlias = tuple[str, ToldRun]
+type RandomFind = tuple[str, ToldRun]
 """The name of a property, and a random run that violates it."""
 
 _STEPS = 400

@@ -17,7 +17,7 @@ about the fields that name signers.
 from collections import defaultdict
 from collections.abc import Collection, Hashable, Iterator, Sequence
 from itertools import chain, combinations
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.budget import check_budget, count_work
 from poqi_custom.network.certificates import CertificateBuilder, SignerFields, Slot
@@ -25,7 +25,7 @@ from poqi_custom.network.kinds import Fit, Kinds, TypeRules
 from poqi_custom.network.terms import Form, Term, Terms
 from poqi_custom.processes.process import Signed
 
-_Place: TypeAlias = tuple[Hashable, ...]
+type _Place = tuple[Hashable, ...]
 """The way from a message to one of its parts: the kind of each record, and the part's name."""
 
 _ANYWHERE = "anywhere"

@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass
 from itertools import pairwise
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.system import ModelError
 from poqi_custom.processes.process import Process, is_optional, is_timeout
@@ -29,7 +29,7 @@ class MessageCopy(NamedTuple):
     message: int
 
 
-Transit: TypeAlias = tuple[MessageCopy, ...]
+type Transit = tuple[MessageCopy, ...]
 """The messages in transit, sorted by sender and recipient.
 
 In the ``fifo`` network, the messages from one process to another stay in the order of sending.

@@ -11,7 +11,7 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, 
 from itertools import compress, starmap
 from operator import is_, length_hint
 from types import FunctionType
-from typing import NamedTuple, TypeAlias, cast
+from typing import NamedTuple, cast
 
 from poqi_checker.budget import count_work
 from poqi_custom.network.channels import NetworkKind
@@ -68,7 +68,7 @@ def _same(one: Collection[object], other: Collection[object]) -> bool:
     return len(one) == len(other) and all(map(is_, one, other, strict=False))
 
 
-Thawed: TypeAlias = tuple[bool, object, Hashable]
+type Thawed = tuple[bool, object, Hashable]
 """``changes`` and ``reversed`` of an :class:`_Arrival`, and the message, to keep its ``id``."""
 
 

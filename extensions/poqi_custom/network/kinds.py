@@ -15,15 +15,14 @@ from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from enum import IntEnum, auto
 from itertools import combinations
 from types import NoneType
-from typing import TypeAlias
 
 from poqi_custom.network.terms import Term
 from poqi_traces.custom.fields import as_in_source
 
-_Types: TypeAlias = dict[Hashable, set[type]]
+type _Types = dict[Hashable, set[type]]
 """The name of a field -> the types that it has in some records."""
 
-_Path: TypeAlias = tuple[Hashable, ...]
+type _Path = tuple[Hashable, ...]
 """The names of the fields on the way from a message to one of its parts."""
 
 _NAMES_OF_TAGS = "kind", "type"

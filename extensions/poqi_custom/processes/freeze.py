@@ -28,7 +28,7 @@ from types import (
     ModuleType,
     SimpleNamespace,
 )
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias, TypeVar, cast
+from typing import TYPE_CHECKING, NamedTuple, cast
 from weakref import ReferenceType
 
 from poqi_checker.system import ModelError
@@ -69,8 +69,6 @@ from poqi_traces.custom.fields import equals_only_itself, fields_of, is_array, s
 if TYPE_CHECKING:
     from numpy import float64
     from numpy.typing import NDArray
-
-Value = TypeVar("Value")
 
 
 def _kind(value: object) -> type:
@@ -137,7 +135,7 @@ class Strict:
         )
 
 
-class StrictNumbering(Numbering[Value]):
+class StrictNumbering[Value](Numbering[Value]):
     """A numbering that distinguishes values of different types, even if they are equal in Python.
 
     For example, ``1`` and ``True`` get different numbers.
@@ -183,13 +181,13 @@ _IN_PYTHON, _ONLY_IN_C = 1 << 9, 1 << 7 | 1 << 8
 Instances of C classes can hold data outside their attributes, and a copy would miss that data.
 """
 
-_Reduced: TypeAlias = tuple[AnyCall, tuple[object, ...], *tuple[object, ...]]
+type _Reduced = tuple[AnyCall, tuple[object, ...], *tuple[object, ...]]
 """What ``__reduce_ex__`` returns: a function, its arguments, and perhaps a state and more."""
 
-Preparation: TypeAlias = Callable[[Sequence[object], object, Mapping[int, object]], bool]
+type Preparation = Callable[[Sequence[object], object, Mapping[int, object]], bool]
 """A function of some values, their owner and their mutable objects; True if it has changed one."""
 
-_Freezer: TypeAlias = Callable[[object, "_Freezing"], Hashable]
+type _Freezer = Callable[[object, "_Freezing"], Hashable]
 
 
 class UncopyableError(ModelError):

@@ -7,23 +7,17 @@ The wrappers here also intern states, events and messages as numbers for the sea
 
 from collections import Counter
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
-from typing import Generic, TypeVar
 
 from poqi_checker.engine.transition_table import acyclic
 from poqi_checker.system import (
     Alike,
-    Event,
     EverShown,
     Ignored,
     Listener,
-    Message,
     ModelError,
     Observer,
     Outcome,
     ProcessDelivery,
-    Seen,
-    Shown,
-    State,
     System,
     ViolatingRun,
 )
@@ -31,10 +25,10 @@ from poqi_custom.processes.freeze import StrictNumbering
 from poqi_custom.processes.lint import check_names
 from poqi_custom.processes.text import value_as_text
 
-Value = TypeVar("Value", bound=Hashable)
 
-
-def collection(found: Iterable[Value], where: Callable[[], str], thing: str) -> Collection[Value]:
+def collection[Value: Hashable](
+    found: Iterable[Value], where: Callable[[], str], thing: str
+) -> Collection[Value]:
     """Check that a user's method has returned a collection, and return it.
 
     Args:
@@ -55,7 +49,7 @@ def collection(found: Iterable[Value], where: Callable[[], str], thing: str) -> 
     return found if isinstance(found, Collection) else tuple(found)
 
 
-def hashable(value: Value, thing: str) -> Value:
+def hashable[Value: Hashable](value: Value, thing: str) -> Value:
     """Check that ``value`` is hashable, and return it.
 
     ``thing`` is what to call the value in error messages, such as "state".
@@ -73,7 +67,7 @@ def hashable(value: Value, thing: str) -> Value:
     return value
 
 
-class _GuardedListener(Generic[State, Event]):
+class _GuardedListener[State: Hashable, Event: Hashable]:
     """A wrapper for a user's :class:`.Listener` that converts numbers to states and events."""
 
     def __init__(
@@ -99,7 +93,9 @@ class _GuardedListener(Generic[State, Event]):
         return self._listener.heeded(self._states[state], events)
 
 
-class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message, Shown]):
+class GuardedSystem[State: Hashable, Event: Hashable, Message: Hashable, Shown: Hashable](
+    System[int, int, int, Shown]
+):
     """A wrapper that validates what the methods of a user's :class:`.System` return.
 
     States, events and messages are interned, so the search sees only their numbers.  Each method
@@ -401,7 +397,7 @@ class GuardedSystem(System[int, int, int, Shown], Generic[State, Event, Message,
         )
 
 
-class GuardedObserver(Generic[Shown, Seen]):
+class GuardedObserver[Shown: Hashable, Seen: Hashable]:
     """A wrapper that validates a user's :class:`.Observer`, and interns its observations.
 
     Each method raises :class:`ModelError` if the observer violates the interface.

@@ -8,13 +8,12 @@ satisfy its properties only because nothing ever happens.
 import dis
 import json
 import re
-from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR, signature
 from itertools import filterfalse, product
 from types import CodeType
-from typing import TypeVar
 
-from poqi_checker.system import Event, Message, ModelError, Shown, State, System
+from poqi_checker.system import ModelError, System
 from poqi_common.words import joined
 from poqi_custom.processes.errors import line_of_function, suggestion
 from poqi_custom.processes.observation import AttributeTracker
@@ -158,7 +157,7 @@ def constant_attributes(tracker: AttributeTracker) -> Iterator[str]:
         )
 
 
-def holds_at_first(
+def holds_at_first[State: Hashable, Event: Hashable, Message: Hashable, Shown: Hashable](
     system: System[State, Event, Message, Shown], holds: Callable[[Sequence[Shown | None]], bool]
 ) -> bool:
     """Return whether ``holds`` is true in all initial states."""
@@ -317,8 +316,6 @@ def container_choices(chosen: Mapping[tuple[type[Process], str], object]) -> Ite
         )
 
 
-Kind = TypeVar("Kind", bound=Process)
-
 _ARGUMENTS = {"start": (), "restart": (), "receive": ("sender", "message")}
 
 
@@ -332,7 +329,7 @@ def check_list(processes: object) -> None:
         raise ModelError(f"processes must be a list, such as [{processes.__name__}] * 3")
 
 
-def created_processes(processes: Iterable[type[Kind] | Kind]) -> list[Kind]:
+def created_processes[Kind: Process](processes: Iterable[type[Kind] | Kind]) -> list[Kind]:
     """Return an instance for each element of ``processes``, which is a class or an instance.
 
     Raises:

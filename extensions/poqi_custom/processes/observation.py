@@ -8,7 +8,7 @@ the search restarts and takes that attribute into account.
 
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager
-from typing import NamedTuple, TypeAlias, TypeVar
+from typing import NamedTuple
 
 from poqi_checker.system import LearnedError, ModelError
 from poqi_custom.processes.attributes import frozen_attributes
@@ -25,10 +25,7 @@ from poqi_custom.processes.process import Process, Turn
 from poqi_custom.processes.thaw import OWNER_KEY, Memo, thaw
 from poqi_custom.processes.unread import hooked
 
-Result = TypeVar("Result", bound=Hashable)
-Results = TypeVar("Results")
-
-Memory: TypeAlias = tuple[tuple[str, Hashable], ...]
+type Memory = tuple[tuple[str, Hashable], ...]
 """The attributes of a process as ``(name, value)`` pairs, sorted by name.
 
 The values are made hashable by :func:`.freeze`.
@@ -149,7 +146,7 @@ class AttributeTracker:
                 self._changes.add((kind, name))
         return memory
 
-    def repeated(
+    def repeated[Results](
         self, call: Callable[[Shuffle], Results], is_same: Callable[[Results], bool]
     ) -> list[Results]:
         """Repeat a call of a user's function, in every order that the stored state stands for.
@@ -168,7 +165,9 @@ class AttributeTracker:
                 return results
         return []
 
-    def answer(self, name: str, call: Callable[[Shuffle | None], Result]) -> Result:
+    def answer[Result: Hashable](
+        self, name: str, call: Callable[[Shuffle | None], Result]
+    ) -> Result:
         """Return the result of a function that only reads processes, such as the property ``name``.
 
         Raises:

@@ -17,14 +17,12 @@ from collections import Counter, defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from itertools import permutations, product
 from math import factorial, prod
-from typing import NamedTuple, TypeAlias, TypeVar
+from typing import NamedTuple
 
 from poqi_checker.budget import count_work
 from poqi_checker.system import ModelError
 
-Element = TypeVar("Element")
-
-Attribute: TypeAlias = tuple[int, str]
+type Attribute = tuple[int, str]
 """An attribute of a process, as ``(number of the process, name)``."""
 
 _FEW_ORDERS, _MOST_ORDERS = 6, factorial(8)
@@ -44,7 +42,7 @@ _DERIVING = (
 """The methods that make a new set from a set."""
 
 
-class ReversedSet(set[Element]):
+class ReversedSet[Element](set[Element]):
     """A set that iterates in the reverse of the order of the normal set that it is made from."""
 
     __slots__ = ("_elements",)
@@ -73,7 +71,7 @@ class ReversedSet(set[Element]):
         return super().pop()
 
 
-class ReversedFrozenSet(frozenset[Element]):
+class ReversedFrozenSet[Element](frozenset[Element]):
     """A ``frozenset`` that iterates in the reverse of the order of a normal one.
 
     Attributes:
@@ -194,7 +192,7 @@ class Shuffle:
         """Return whether a set of these elements is reversed."""
         return self._all_sets or has_unsteady_order(elements)
 
-    def arranged(
+    def arranged[Element](
         self, frozen: Hashable, pairs: Sequence[Element]
     ) -> tuple[list[Element], Callable[[], None]]:
         """Return the ``pairs`` of a frozen dictionary in another order, and its ``on_read``."""

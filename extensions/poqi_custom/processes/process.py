@@ -2,15 +2,12 @@
 
 from collections.abc import Callable, Collection, Hashable, Iterable, Sequence
 from functools import partial
-from typing import NamedTuple, TypeVar, cast
+from typing import NamedTuple, cast
 
 from poqi_checker.system import ModelError
 from poqi_custom.processes.attributes import frozen_message
 from poqi_custom.processes.freeze import freeze
 from poqi_custom.processes.thaw import thaw
-
-Method = TypeVar("Method")
-Option = TypeVar("Option")
 
 
 class Packet(NamedTuple):
@@ -164,7 +161,7 @@ class Process:
         """
         self._turn.recorded.append(cast("tuple[Hashable, ...]", freeze(event)))
 
-    def choose(self, *options: Option) -> Option:
+    def choose[Option](self, *options: Option) -> Option:
         """Return one of ``options`` nondeterministically; the checker tries each of them."""
         if not options:
             raise ModelError("self.choose() has nothing to choose from")
@@ -175,7 +172,7 @@ class Process:
         return options[option]
 
 
-def timer(
+def timer[Method](
     method: Method | None = None, *, request: bool = False, optional: bool = False, **times: object
 ) -> Method:
     """Mark a method as a timer, which can run at any time; use as the decorator ``@timer``.

@@ -8,7 +8,7 @@ from dataclasses import is_dataclass
 from enum import Enum
 from functools import partial
 from types import MethodType
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.system import ModelError
 from poqi_custom.processes.constants import constant_for, further
@@ -26,7 +26,7 @@ from poqi_traces.custom.fields import (
 _ABSENT = object()
 _CONTAINERS = dict, list, deque, tuple, set, frozenset
 
-_Pairs: TypeAlias = list[tuple[str, object, object]]
+type _Pairs = list[tuple[str, object, object]]
 """The parts of a value before and after a step, each with what it adds to a path."""
 
 

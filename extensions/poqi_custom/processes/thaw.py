@@ -18,7 +18,7 @@ from types import (
     MethodWrapperType,
     SimpleNamespace,
 )
-from typing import TYPE_CHECKING, Protocol, TypeAlias, TypeVar, cast
+from typing import TYPE_CHECKING, Protocol, cast
 
 from poqi_checker.system import ModelError
 from poqi_custom.processes.frozen import (
@@ -45,9 +45,8 @@ from poqi_traces.custom.fields import equals_only_itself, fields_of, once_per_cl
 if TYPE_CHECKING:
     from numpy import dtype, float64
 
-Value = TypeVar("Value")
 
-Memo: TypeAlias = dict[int, object]
+Memo = dict[int, object]
 """The objects with several references that are rebuilt so far, by :attr:`.Shared.number`."""
 
 OWNER_KEY, _WAITING_KEY, FIRST_FREE_KEY = -1, -2, -3
@@ -87,7 +86,7 @@ class AnyCall(Protocol):
         """Call it."""
 
 
-_Partial: TypeAlias = tuple[AnyCall, tuple[object, ...], dict[str, object]]
+type _Partial = tuple[AnyCall, tuple[object, ...], dict[str, object]]
 """The ``(func, args, keywords)`` of a ``functools.partial``."""
 
 
@@ -99,7 +98,7 @@ def maker_of(value: object) -> AnyCall:
     return cast("AnyCall", getattr(value, "_make", type(value)))
 
 
-def with_attributes(record: Value, attributes: Iterable[tuple[str, object]]) -> Value:
+def with_attributes[Value](record: Value, attributes: Iterable[tuple[str, object]]) -> Value:
     """Return a copy of an instance of a frozen dataclass, with other ``attributes``."""
     record = copy(record)
     for name, part in attributes:

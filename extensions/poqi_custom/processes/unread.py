@@ -10,7 +10,6 @@ from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from threading import RLock
 from types import FrameType
-from typing import TypeAlias
 
 from poqi_custom.processes.process import Process
 
@@ -20,7 +19,7 @@ EVERYTHING = "__dict__"
 _READ_EVERYTHING = frozenset((EVERYTHING, "__reduce_ex__", "__reduce__", "__getstate__", "__dir__"))
 _patching = RLock()
 
-Loader: TypeAlias = Callable[[Process, str, FrameType], object]
+type Loader = Callable[[Process, str, FrameType], object]
 """A function that returns the attribute with a name to the code that is loading it."""
 
 

@@ -12,7 +12,7 @@ from contextlib import suppress
 from functools import cached_property, lru_cache, partial
 from itertools import count, islice, pairwise
 from types import CodeType, FunctionType, MethodType, ModuleType, SimpleNamespace
-from typing import NamedTuple, TypeAlias, cast
+from typing import NamedTuple, cast
 
 from poqi_custom.processes.constants import add_constant
 from poqi_custom.processes.freeze import is_record
@@ -27,7 +27,7 @@ _DEEPEST = 6
 _IS, _CACHE = dis.opmap["IS_OP"], type(lru_cache(print))
 
 
-Path: TypeAlias = tuple[str, ...]
+type Path = tuple[str, ...]
 """The way from a variable to an object, such as ``(".peers", "[0]")``."""
 
 DEFINED: dict[int, object] = {}

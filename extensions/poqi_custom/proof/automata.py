@@ -12,7 +12,7 @@ has had.
 from collections import Counter
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from itertools import product
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.budget import count_work
 from poqi_core.interning import Numbering
@@ -34,11 +34,11 @@ _FIELD = (1 << _BITS) - 1
 SIGNATURE, ENTRY, RESULT = -1, -2, -3
 """What stands in place of the recipient in the facts that are not about a message."""
 
-Fact: TypeAlias = tuple[int, int, Hashable]
+type Fact = tuple[int, int, Hashable]
 """``(sender, recipient, blurred message)``, ``(signer, SIGNATURE, number of the signature)``,
 ``(process, ENTRY, number of the entry)``, or ``(process, RESULT, the entries that give it)``."""
 
-Alternatives: TypeAlias = frozenset[frozenset[int]]
+type Alternatives = frozenset[frozenset[int]]
 """Sets of facts about logs, of which a step needs one."""
 
 _NO_FACTS = frozenset[int]()

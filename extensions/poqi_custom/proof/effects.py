@@ -1,7 +1,7 @@
 """The effects of a process's methods, each computed once for the attributes that it reads."""
 
 from collections.abc import Callable, Collection, Iterator, Sequence
-from typing import NamedTuple, TypeAlias, cast
+from typing import NamedTuple, cast
 
 from poqi_checker.budget import count_work
 from poqi_custom.processes.attributes import paths_left_out
@@ -14,10 +14,10 @@ from poqi_custom.proof.values import NoProofError
 _WORK_OF_A_CALL = 20
 
 
-Call: TypeAlias = tuple[str | int, int]
+type Call = tuple[str | int, int]
 """A call of a method: ``(sender, number of the message)``, or ``(name of a timer, -1)``."""
 
-Given: TypeAlias = tuple[tuple[str, int], ...]
+type Given = tuple[tuple[str, int], ...]
 """Some attributes of a process, each with the number of its value; -1 if the process lacks it."""
 
 
@@ -41,7 +41,7 @@ class CallEffect(NamedTuple):
 
 NO_EFFECT = CallEffect()
 
-Answer: TypeAlias = tuple[CallEffect, ...] | str
+type Answer = tuple[CallEffect, ...] | str
 """The results of a call, or the name of another attribute that it reads."""
 
 

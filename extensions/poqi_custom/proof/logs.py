@@ -15,7 +15,7 @@ from functools import partial
 from itertools import permutations, product
 from math import prod
 from types import CodeType, FrameType
-from typing import NamedTuple, TypeAlias, cast
+from typing import NamedTuple, cast
 
 from poqi_checker.budget import count_work
 from poqi_core.interning import Numbering
@@ -43,7 +43,7 @@ class NotALogError(BaseException):
     """
 
 
-Slot: TypeAlias = tuple[str, int, int]
+type Slot = tuple[str, int, int]
 """``(log, number of the key or element, number of the element under the key or -1)``."""
 
 
@@ -117,7 +117,7 @@ def _lowest(mask: int) -> int:
     return (mask & -mask).bit_length() - 1
 
 
-Asked: TypeAlias = tuple[Contents, int]
+type Asked = tuple[Contents, int]
 """What a call has found in a log: the bit mask of the contents that it can have had before."""
 
 

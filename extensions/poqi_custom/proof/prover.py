@@ -9,12 +9,13 @@ covers more than the real runs, so if the proof then fails, it is tried again wi
 
 from collections.abc import Generator, Hashable, Iterator, Sequence
 from functools import partial
-from typing import Generic, cast
+from typing import cast
 
 from poqi_checker.budget import Budget
 from poqi_common.words import counted
 from poqi_custom.network.byzantine import Lies
 from poqi_custom.processes.errors import NO_ERROR
+from poqi_custom.processes.process import Process
 from poqi_custom.proof.automata import Automata
 from poqi_custom.proof.effects import Effects
 from poqi_custom.proof.log_uses import is_assigned_later
@@ -23,7 +24,6 @@ from poqi_custom.proof.splitting import Graph, Suspicion, Violations
 from poqi_custom.proof.values import NoProofError, Values, size_of_quorum
 from poqi_custom.proof.violations import Looks
 from poqi_custom.proof.witness import Witness
-from poqi_custom.properties.safety import Kind
 from poqi_custom.runs.replay import shorter_run
 from poqi_custom.runs.run import repeat_while_learning, tell
 from poqi_custom.search.explore import ProtocolRuns
@@ -46,7 +46,7 @@ class _NewLogError(Exception):
     """Another attribute is treated as a log from now on; the proof must start over."""
 
 
-class Prover(Generic[Kind]):
+class Prover[Kind: Process]:
     """A proof by splitting that is worked on in small pieces.
 
     Attributes:

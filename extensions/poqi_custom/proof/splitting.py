@@ -8,7 +8,7 @@ in one view, and the group is split on one of these.
 
 from collections.abc import Callable, Collection, Sequence
 from hashlib import sha256
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -18,8 +18,8 @@ from poqi_core.interning import Numbering
 from poqi_custom.proof.automata import SIGNATURE, Alternatives, Automata, with_alternative
 from poqi_custom.proof.effects import Call
 
-Numbers: TypeAlias = NDArray[np.int64]
-Bits: TypeAlias = NDArray[np.uint64]
+type Numbers = NDArray[np.int64]
+type Bits = NDArray[np.uint64]
 
 _NEVER = 1 << 40
 """The time of a state that is not reached."""

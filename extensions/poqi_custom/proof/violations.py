@@ -6,7 +6,6 @@ from contextlib import suppress
 from functools import partial
 from itertools import product
 from math import prod
-from typing import Generic, TypeAlias
 
 import numpy as np
 
@@ -14,22 +13,22 @@ from poqi_checker.system import LearnedError, ModelError
 from poqi_core.interning import Numbering
 from poqi_custom.processes.errors import NO_ERROR
 from poqi_custom.processes.observation import AttributeTracker, Seen
+from poqi_custom.processes.process import Process
 from poqi_custom.proof.automata import FAILED, Automata
 from poqi_custom.proof.logs import NotALogError
 from poqi_custom.proof.rest import Rest
 from poqi_custom.proof.splitting import Graph, Violations
 from poqi_custom.proof.values import NoProofError
-from poqi_custom.properties.safety import Kind
 from poqi_custom.search.explore import ProtocolRuns
 
 _MOST_ENDS = 200_000
 """The most combinations of what properties see of each process."""
 
-_End: TypeAlias = tuple[int, ...]
+type _End = tuple[int, ...]
 """A look for each process: a number for what properties see of it."""
 
 
-class Looks(Generic[Kind]):
+class Looks[Kind: Process]:
     """What properties see of the states of some automata."""
 
     def __init__(

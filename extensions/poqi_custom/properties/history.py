@@ -8,7 +8,7 @@ A rule says no by returning False, or by an ``assert`` that fails.
 
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Hashable, Sequence
-from typing import NamedTuple, Protocol, TypeAlias, TypeVar, cast
+from typing import NamedTuple, Protocol, cast
 
 from poqi_checker.budget import ExhaustedError
 from poqi_checker.system import ModelError, truth_value
@@ -21,12 +21,10 @@ from poqi_custom.processes.process import Process
 from poqi_custom.processes.thaw import OWNER_KEY, Memo, thaw
 from poqi_traces.custom.fields import without_addresses
 
-Result = TypeVar("Result", bound=Hashable)
-
-Event: TypeAlias = tuple[Hashable, ...]
+type Event = tuple[Hashable, ...]
 """An event that a process has recorded: the arguments of :meth:`.Process.record`."""
 
-Attributes: TypeAlias = tuple[tuple[str, Hashable], ...]
+type Attributes = tuple[tuple[str, Hashable], ...]
 """The attributes of an object, as ``(name, frozen value)`` pairs."""
 
 
@@ -98,7 +96,7 @@ def object_with(kind: type, attributes: Attributes, shuffle: Shuffle | None = No
     return one
 
 
-def in_any_order(name: str, call: Callable[[Shuffle | None], Result]) -> Result:
+def in_any_order[Result: Hashable](name: str, call: Callable[[Shuffle | None], Result]) -> Result:
     """Return the result of a user's rule; if it meets a set, call it for two orders of the set.
 
     Raises:

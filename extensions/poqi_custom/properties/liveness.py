@@ -6,29 +6,20 @@ counterexample, the condition is still false when the run ends, or stays false i
 """
 
 import math
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Mapping, Sequence
 from copy import copy
-from typing import TYPE_CHECKING, Generic, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple
 
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by
 from poqi_checker.engine.transition_table import Vector
-from poqi_checker.system import (
-    Event,
-    Exploration,
-    Message,
-    Observer,
-    Seen,
-    Shown,
-    State,
-    ViolatingRun,
-)
+from poqi_checker.system import Exploration, Observer, ViolatingRun
 from poqi_custom.engine.hybrid import FastSearch
 
 if TYPE_CHECKING:
     from poqi_checker.engine.state_graph import LivenessResult
 
 
-class LivenessProperty(NamedTuple, Generic[Seen]):
+class LivenessProperty[Seen: Hashable](NamedTuple):
     """A liveness property of a user's protocol, such as "every request gets an answer".
 
     Users define such properties with the arguments ``in_the_end``, ``leads_to`` and ``settles`` of
@@ -57,7 +48,7 @@ class LivenessProperty(NamedTuple, Generic[Seen]):
         )
 
 
-class PendingProperties(Generic[Seen]):
+class PendingProperties[Seen: Hashable]:
     """The liveness properties that a run has yet to satisfy.
 
     For example, "every request gets an answer" is pending while a request is unanswered.
@@ -109,7 +100,7 @@ class PendingProperties(Generic[Seen]):
         return name in self._liveness and self._liveness[name].settles
 
 
-class AllLivenessResults(NamedTuple, Generic[Event]):
+class AllLivenessResults[Event: Hashable](NamedTuple):
     """The result of a search for runs that violate liveness properties.
 
     Attributes:
@@ -140,7 +131,7 @@ def effect_label(name: str) -> str:
     return _EFFECT + name
 
 
-class LabellingObserver(Generic[Shown, Seen]):
+class LabellingObserver[Shown: Hashable, Seen: Hashable]:
     """An observer wrapper that also reports which liveness conditions are true in a state.
 
     The conditions are reported as if they were violated properties: :meth:`broken` appends their
@@ -181,7 +172,13 @@ class LabellingObserver(Generic[Shown, Seen]):
         return [*broken, *(name for name, one in self._conditions.items() if one(seen))]
 
 
-def check_liveness(
+def check_liveness[
+    Event: Hashable,
+    State: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+](
     found: Exploration[Event],
     search: FastSearch[State, Event, Message, Shown, Seen],
     liveness: Mapping[str, LivenessProperty[Seen]],

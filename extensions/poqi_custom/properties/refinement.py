@@ -8,7 +8,7 @@ existence of refinement mappings", 1991).
 """
 
 from collections.abc import Callable, Hashable, Mapping, Sequence
-from typing import Generic, NamedTuple, TypeVar
+from typing import NamedTuple
 
 from poqi_checker.system import LearnedError, ModelError, Outcome
 from poqi_custom.network.delivery import MessageNetwork
@@ -18,13 +18,11 @@ from poqi_custom.processes.lint import check_methods
 from poqi_custom.processes.observation import AttributeTracker, Memory, OrderError, Seen
 from poqi_custom.processes.process import Process
 from poqi_custom.processes.state import START, ProcessState
-from poqi_custom.properties.safety import Condition, ConditionObserver, Kind
+from poqi_custom.properties.safety import Condition, ConditionObserver
 from poqi_custom.steps.step import HandlerSystem, MethodFacts
 
-Result = TypeVar("Result")
 
-
-class Abstraction(Generic[Kind]):
+class Abstraction[Kind: Process]:
     """An abstract process, and the refinement mapping that computes its attributes.
 
     Attributes:
@@ -66,7 +64,7 @@ class Abstraction(Generic[Kind]):
             network=MessageNetwork(),
         )
 
-    def _learning(self, work: Callable[[], Result]) -> Result:
+    def _learning[Result](self, work: Callable[[], Result]) -> Result:
         """Retry ``work`` while it learns about the abstract process, and return its result.
 
         Raises:
@@ -111,7 +109,7 @@ class Abstraction(Generic[Kind]):
         return found
 
 
-class Refinement(NamedTuple, Generic[Kind]):
+class Refinement[Kind: Process](NamedTuple):
     """A check that a protocol does only what an abstract process could do.
 
     Attributes:

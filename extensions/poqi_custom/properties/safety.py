@@ -5,7 +5,7 @@ The result of a condition is cached by the values of the attributes that it read
 
 from collections.abc import Callable, Hashable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Generic, NamedTuple, TypeAlias, TypeVar, cast
+from typing import NamedTuple, cast
 
 from poqi_checker.system import ModelError, truth_value
 from poqi_custom.processes.errors import NO_ERROR, error_as_text
@@ -91,14 +91,11 @@ class ConditionCache:
         return None
 
 
-Kind = TypeVar("Kind", bound=Process)
-Result = TypeVar("Result", bound=Hashable)
-
-Condition: TypeAlias = Callable[[Sequence[Kind]], object]
+type Condition[Kind: Process] = Callable[[Sequence[Kind]], object]
 """A user's predicate on the list of honest processes."""
 
 
-class Conditions(NamedTuple, Generic[Kind]):
+class Conditions[Kind: Process](NamedTuple):
     """The conditions that a user passed to :class:`.Protocol`, by property name.
 
     Attributes:
@@ -115,7 +112,7 @@ class Conditions(NamedTuple, Generic[Kind]):
     settles: Mapping[str, Condition[Kind]]
 
 
-class ConditionObserver(Generic[Kind]):
+class ConditionObserver[Kind: Process]:
     """An observer that checks the ``never`` conditions, such as "two leaders"."""
 
     in_the_end = ()
@@ -171,7 +168,7 @@ class ConditionObserver(Generic[Kind]):
             one is not None and has_failed(one.memory) for one in seen
         )
 
-    def answer(
+    def answer[Result: Hashable](
         self, name: str, function: Callable[[Sequence[Kind]], Result], seen: Sequence[Seen | None]
     ) -> Result:
         """Call a user's ``function`` of the processes; ``name`` stands for it in errors."""

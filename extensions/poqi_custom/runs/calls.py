@@ -10,7 +10,7 @@ from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from io import BytesIO
 from types import CoroutineType, GeneratorType
-from typing import NamedTuple, TypeAlias, cast
+from typing import NamedTuple, cast
 
 from poqi_checker.system import ModelError
 from poqi_custom.network.signatures import Publication
@@ -29,7 +29,7 @@ from poqi_custom.processes.thaw import thaw
 from poqi_custom.processes.variables import DEFINED
 from poqi_traces.custom.trace import ToldRun
 
-Effect: TypeAlias = dict[str, str]
+type Effect = dict[str, str]
 """What a call has left behind: each field, :data:`SENT` or another label -> its text."""
 
 SENT, RECORDED, ERROR = "what it sends", "what it records", "its error"

@@ -1,21 +1,12 @@
 """Replay a recorded run of a custom protocol, and shrink it to the steps that matter."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Hashable, Iterable
 from contextlib import suppress
 from functools import partial
 from itertools import product
-from typing import TypeVar
 
 from poqi_checker.budget import ExhaustedError, check_budget
-from poqi_checker.system import (
-    Event,
-    Message,
-    Seen,
-    Shown,
-    State,
-    System,
-    ViolatingRun,
-)
+from poqi_checker.system import System, ViolatingRun
 from poqi_core.runs.possible_events import DepartureError
 from poqi_custom.runs.run import RunSetup, SingleRun, tell
 from poqi_traces.custom.trace import ToldRun
@@ -23,10 +14,8 @@ from poqi_traces.itf.codec import as_line
 from poqi_traces.ongoing import replay_steps
 from poqi_traces.shrink import Shrinker
 
-Result = TypeVar("Result")
 
-
-def first_that_fits(attempts: Iterable[Callable[[], Result]]) -> Result:
+def first_that_fits[Result](attempts: Iterable[Callable[[], Result]]) -> Result:
     """Return the result of the first of several attempts to replay a run that succeeds.
 
     For example, replaying a run in which voter 2 lies fails until voter 2 is the chosen liar.
@@ -43,7 +32,7 @@ def first_that_fits(attempts: Iterable[Callable[[], Result]]) -> Result:
     raise max(departures, key=lambda error: error.step)
 
 
-def replayed(
+def replayed[State: Hashable, Event: Hashable, Message: Hashable, Shown: Hashable, Seen: Hashable](
     setup: RunSetup[State, Event, Message, Shown, Seen], run: ToldRun, name: str
 ) -> ViolatingRun[Event]:
     """Replay a recorded run on the current protocol, and return its events.
@@ -67,7 +56,9 @@ def replayed(
     return first_that_fits(partial(replayed_from, first) for first in product(*beginnings))
 
 
-def require_processes(system: System[State, Event, Message, Shown], run: ToldRun) -> None:
+def require_processes[State: Hashable, Event: Hashable, Message: Hashable, Shown: Hashable](
+    system: System[State, Event, Message, Shown], run: ToldRun
+) -> None:
     """Check that the protocol has the processes of ``run``.
 
     Raises:
@@ -77,7 +68,7 @@ def require_processes(system: System[State, Event, Message, Shown], run: ToldRun
         raise DepartureError(0, "the protocol has other processes")
 
 
-def beginnings_of(
+def beginnings_of[State: Hashable, Event: Hashable, Message: Hashable, Shown: Hashable](
     system: System[State, Event, Message, Shown], process: int, begins: dict[str, str]
 ) -> list[State]:
     """Return the initial states of ``process`` that match its description in a trace file.
@@ -93,7 +84,13 @@ def beginnings_of(
     ]
 
 
-def shorter_run(
+def shorter_run[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+](
     setup: RunSetup[State, Event, Message, Shown, Seen], found: ViolatingRun[Event]
 ) -> ViolatingRun[Event]:
     """Return the run ``found`` without the events that its violation does not need.
@@ -107,9 +104,13 @@ def shorter_run(
     return found._replace(deliveries=shrinker.steps)
 
 
-def shorten_told_run(
-    setup: RunSetup[State, Event, Message, Shown, Seen], run: ToldRun, name: str
-) -> ToldRun:
+def shorten_told_run[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+](setup: RunSetup[State, Event, Message, Shown, Seen], run: ToldRun, name: str) -> ToldRun:
     """Return a recorded run without the steps that are not needed to violate ``name``.
 
     Raises:

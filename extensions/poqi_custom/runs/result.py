@@ -5,7 +5,7 @@ from dataclasses import dataclass, replace
 from typing import NamedTuple
 
 from poqi_checker.budget import Budget, Resource
-from poqi_checker.system import Event, Exploration
+from poqi_checker.system import Exploration
 from poqi_checker.verdict import Verdict, in_one_line
 from poqi_common.words import counted, joined
 from poqi_custom.network.channels import CAPACITY, NetworkKind
@@ -177,7 +177,7 @@ class Findings:
     needs_capacity: bool = False
 
     @staticmethod
-    def of(
+    def of[Event: Hashable](
         results: Iterable[ModelResult],
         explored: Exploration[Event],
         budget: Budget,

@@ -7,22 +7,17 @@ import re
 from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from copy import copy
 from operator import eq
-from typing import Generic, NamedTuple, Protocol, Self, TypeVar, cast
+from typing import NamedTuple, Protocol, Self, cast
 
 from poqi_checker.budget import bounded_by
 from poqi_checker.engine.cells import Coupling
 from poqi_checker.system import (
-    Event,
     LearnedError,
     Listener,
-    Message,
     ModelError,
     Observer,
     Outcome,
     ProcessDelivery,
-    Seen,
-    Shown,
-    State,
     System,
     ViolatingRun,
 )
@@ -41,12 +36,10 @@ from poqi_traces.custom.trace import ToldRun, ToldStep, itf_value
 from poqi_traces.itf.codec import AnyValue, encode
 from poqi_traces.ongoing import OngoingRun, StepText
 
-Result = TypeVar("Result")
-
 _CHANGE, _CHANGE_OF_FIELD = re.compile(r"\w+[.[].* = |\w+ = |del "), re.compile(r"\w+\.")
 
 
-def repeat_while_learning(work: Callable[[], Result]) -> Result:
+def repeat_while_learning[Result](work: Callable[[], Result]) -> Result:
     """Retry ``work`` until it raises no :class:`LearnedError`, and return its result.
 
     That error means that the checker has learnt something about the protocol and must restart.
@@ -58,7 +51,13 @@ def repeat_while_learning(work: Callable[[], Result]) -> Result:
             continue
 
 
-class CommonPart(Protocol[State, Event, Message, Shown, Seen]):
+class CommonPart[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+](Protocol):
     """Interface for the state that belongs to no single process, such as messages in transit.
 
     Instances are immutable.
@@ -116,7 +115,13 @@ class CommonPart(Protocol[State, Event, Message, Shown, Seen]):
         ...
 
 
-class RunSetup(NamedTuple, Generic[State, Event, Message, Shown, Seen]):
+class RunSetup[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+](NamedTuple):
     """Everything needed to execute a single run: the protocol and its properties.
 
     Attributes:
@@ -132,9 +137,13 @@ class RunSetup(NamedTuple, Generic[State, Event, Message, Shown, Seen]):
     common: CommonPart[State, Event, Message, Shown, Seen] | None = None
 
 
-class SingleRun(
-    OngoingRun[ProcessDelivery[Event], ToldStep], Generic[State, Event, Message, Shown, Seen]
-):
+class SingleRun[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+](OngoingRun[ProcessDelivery[Event], ToldStep]):
     """A run of a protocol, which the caller extends step by step.
 
     Attributes:
@@ -580,7 +589,7 @@ def _fits_older(step: ToldStep, recorded: ToldStep) -> bool:
 
 
 @bounded_by(None)  # A violation that was found must not be lost to a limit.
-def tell(
+def tell[State: Hashable, Event: Hashable, Message: Hashable, Shown: Hashable, Seen: Hashable](
     setup: RunSetup[State, Event, Message, Shown, Seen],
     found: ViolatingRun[Event],
     *,

@@ -5,7 +5,6 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from functools import partial
-from typing import TypeAlias, TypeVar
 
 from poqi_checker.random_runs import Note, RunSource, Series, draw_runs
 from poqi_checker.verdict import Verdict
@@ -16,12 +15,10 @@ from poqi_custom.runs.run import RunSetup, repeat_while_learning
 from poqi_custom.runs.simulation import STEPS, CustomRunSource
 from poqi_traces.custom.trace import ToldRun
 
-Result = TypeVar("Result")
-
 # Only the author of the protocol knows the types of its states and messages.
-AnySetup: TypeAlias = RunSetup
+type AnySetup = RunSetup
 
-Answering: TypeAlias = Callable[[ModelResult | None], ModelResult | None]
+type Answering = Callable[[ModelResult | None], ModelResult | None]
 """A function that turns the find of random runs, if any, into their answer."""
 
 
@@ -112,7 +109,7 @@ class Runnable(ABC):
         first_of(setups, lambda setup: replayed(setup, run, name))
 
 
-def first_of(
+def first_of[Result](
     setups: Iterable[Callable[[], AnySetup]], work: Callable[[AnySetup], Result]
 ) -> Result:
     """Try ``work`` with each choice of faulty processes until it succeeds; return its result.

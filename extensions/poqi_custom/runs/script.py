@@ -6,7 +6,7 @@ from functools import partial
 from itertools import count
 from operator import attrgetter
 from random import Random
-from typing import Generic, TypeAlias, TypeVar, cast
+from typing import cast
 
 from poqi_checker.system import Outcome
 from poqi_custom.network.channels import MessageCopy, NetworkKind, Transit
@@ -41,9 +41,7 @@ from poqi_custom.runs.calls import (
 )
 from poqi_custom.steps.step import HandlerSystem, ProcessOutcome
 
-Result = TypeVar("Result")
-
-Steps: TypeAlias = Sequence[tuple[int, ProcessEvent, ProcessOutcome]]
+type Steps = Sequence[tuple[int, ProcessEvent, ProcessOutcome]]
 """The steps of a run, each with the number of its process."""
 
 _MOST_STEPS, _IDLE_STEPS, _FRUITLESS_RUNS = 100, 6, 6
@@ -122,7 +120,7 @@ def _fitting(
     return call, set()
 
 
-class _Made(Generic[Result]):
+class _Made[Result]:
     """A call that was made on copies.
 
     Attributes:
@@ -139,7 +137,7 @@ class _Made(Generic[Result]):
             self.effects.append(effect)
 
 
-_Script: TypeAlias = list[tuple[MethodCall, list[Effect]]]
+type _Script = list[tuple[MethodCall, list[Effect]]]
 
 
 class RandomScripts:

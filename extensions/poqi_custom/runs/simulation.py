@@ -6,25 +6,16 @@ state rarely gets to a deep violation.
 
 import time
 from collections import Counter
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from random import Random
-from typing import Generic, NamedTuple
+from typing import NamedTuple
 
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by
 from poqi_checker.engine.cells import CoupledProcesses, processes_of
 from poqi_checker.engine.transition_table import Edge, Enabled, Move, Tables, Vector
 from poqi_checker.random_runs import RunSource, Series
-from poqi_checker.system import (
-    Event,
-    LearnedError,
-    Message,
-    ProcessDelivery,
-    Seen,
-    Shown,
-    State,
-    ViolatingRun,
-)
+from poqi_checker.system import LearnedError, ProcessDelivery, ViolatingRun
 from poqi_custom.processes.errors import method_timeout
 from poqi_custom.processes.guard import GuardedObserver, GuardedSystem
 from poqi_custom.properties.liveness import PendingProperties
@@ -71,7 +62,13 @@ class _Reached(NamedTuple):
     delivery: ProcessDelivery[int] | None = None
 
 
-class RunGenerator(Generic[State, Event, Message, Shown, Seen]):
+class RunGenerator[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+]:
     """A generator of random runs for one protocol.
 
     Attributes:
@@ -217,7 +214,13 @@ class RunGenerator(Generic[State, Event, Message, Shown, Seen]):
         return self.system.decoded(ViolatingRun(name, tuple(deliveries[::-1]), initial))
 
 
-class CustomRunSource(RunSource[ToldRun], Generic[State, Event, Message, Shown, Seen]):
+class CustomRunSource[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+](RunSource[ToldRun]):
     """Random runs of a custom protocol, up to the first violation, whose run is shrunk.
 
     A batch counts how often each timer and each kind of message had an effect.

@@ -8,7 +8,7 @@ if a step now has another result.
 """
 
 from collections.abc import Hashable, Iterator, Sequence
-from typing import NamedTuple, TypeAlias, cast
+from typing import NamedTuple, cast
 
 from poqi_checker.engine.cells import CoupledProcesses
 from poqi_checker.engine.transition_table import Processes
@@ -16,7 +16,7 @@ from poqi_custom.processes.observation import Seen
 from poqi_custom.saving.digest import Digests
 from poqi_custom.search.coupling import GuardedProcesses, MessageNumber
 
-NumberedProcesses: TypeAlias = Processes[int, int, int, Seen, int]
+type NumberedProcesses = Processes[int, int, int, Seen, int]
 
 
 class FieldJournal(NamedTuple):

@@ -5,7 +5,7 @@ states after it are searched, and their graph is examined as that of a check (:m
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.budget import Budget, bounded_by, count_work
 from poqi_checker.engine.cells import processes_of
@@ -29,7 +29,7 @@ _WORK_OF_A_STATE, _WORK_OF_A_MOVE = 30, 10
 _LESS_FOR_LATER_CAUSES = 10
 """How many times less work goes to later causes of a ``leads_to`` that a run has satisfied."""
 
-Allows: TypeAlias = Callable[[ProcessDelivery[ProcessEvent]], bool]
+type Allows = Callable[[ProcessDelivery[ProcessEvent]], bool]
 """A function that returns whether a step that need not happen, such as a crash, may happen."""
 
 

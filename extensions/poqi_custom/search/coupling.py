@@ -9,7 +9,7 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Seq
 from functools import cache, partial
 from itertools import groupby
 from operator import attrgetter
-from typing import NamedTuple, TypeAlias, cast
+from typing import NamedTuple, cast
 
 from poqi_checker.budget import count_work
 from poqi_checker.engine.cells import Cell, CellFacts, Coupling, Taken
@@ -26,7 +26,7 @@ from poqi_custom.properties.refinement import Refinement
 from poqi_custom.search.dead_messages import DeadMessages
 from poqi_custom.steps.step import HandlerSystem
 
-GuardedProcesses: TypeAlias = GuardedSystem[ProcessState, ProcessEvent, Packet, Seen]
+type GuardedProcesses = GuardedSystem[ProcessState, ProcessEvent, Packet, Seen]
 
 
 class MessageNumber(int):
@@ -213,7 +213,7 @@ class _History:
         return cast("tuple[Hashable, ...]", cast("Strict", value).value)
 
 
-_Refined: TypeAlias = tuple[tuple[SeenNumber, ...], bool]
+type _Refined = tuple[tuple[SeenNumber, ...], bool]
 """The observation of each process, and whether the run has departed from the abstract process."""
 
 

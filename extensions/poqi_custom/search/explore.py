@@ -10,7 +10,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import cache, partial
 from itertools import chain
-from typing import Generic, NamedTuple, Protocol, TypeAlias, cast
+from typing import NamedTuple, Protocol, cast
 
 from poqi_checker.budget import Budget, ExhaustedError, Resource, bounded_by
 from poqi_checker.engine.resume import SavedStates
@@ -44,7 +44,7 @@ from poqi_custom.properties.liveness import (
     effect_label,
 )
 from poqi_custom.properties.refinement import Abstraction, Refinement
-from poqi_custom.properties.safety import Condition, ConditionObserver, Conditions, Kind
+from poqi_custom.properties.safety import Condition, ConditionObserver, Conditions
 from poqi_custom.runs.result import LEAVES_BOUNDS, TIME_STANDS_STILL, Findings, ModelResult
 from poqi_custom.runs.run import RunSetup, repeat_while_learning, tell
 from poqi_custom.search.coupling import GuardedProcesses, ProtocolCells
@@ -55,11 +55,11 @@ from poqi_custom.steps.growth import what_grows
 from poqi_custom.steps.step import HandlerSystem, MethodFacts
 from poqi_traces.itf.codec import Json, decode, encode
 
-ProcessRunSetup: TypeAlias = RunSetup[ProcessState, ProcessEvent, Packet, Seen, Seen | None]
+type ProcessRunSetup = RunSetup[ProcessState, ProcessEvent, Packet, Seen, Seen | None]
 
 _MOST_WORK_TO_FIND_DEAD = 600_000_000
 
-_GoOn: TypeAlias = Callable[[Budget], Findings]
+type _GoOn = Callable[[Budget], Findings]
 """A search; each call goes on from where the end of a turn has stopped the one before."""
 
 
@@ -145,7 +145,7 @@ class _Facts(NamedTuple):
     drops: bool
 
 
-class ProtocolRuns(Generic[Kind]):
+class ProtocolRuns[Kind: Process]:
     """The runs of a protocol for one choice of the processes that can crash or lie."""
 
     def __init__(

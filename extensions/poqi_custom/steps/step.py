@@ -4,7 +4,7 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, 
 from dataclasses import dataclass, field
 from functools import partial
 from types import SimpleNamespace
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.system import Alike, LearnedError, ModelError, Outcome, System
 from poqi_custom.network.delivery import MessageListener, MessageNetwork
@@ -98,7 +98,7 @@ class MethodFacts:
     drops: bool = False
 
 
-_Method: TypeAlias = Callable[[Process, Shuffle | None], object]
+type _Method = Callable[[Process, Shuffle | None], object]
 """A function that calls a method of a process; stored values that it rebuilds get the shuffle."""
 
 
@@ -142,7 +142,7 @@ class FailureError(LearnedError):
     """
 
 
-ProcessOutcome: TypeAlias = Outcome[ProcessState, Packet, Seen]
+type ProcessOutcome = Outcome[ProcessState, Packet, Seen]
 
 
 class HandlerSystem(System[ProcessState, ProcessEvent, Packet, Seen]):

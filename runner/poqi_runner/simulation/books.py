@@ -9,7 +9,7 @@ ones, share the result.
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, field
 from fractions import Fraction
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_core import Config, Label, initial, step
 from poqi_core.messages.message_types import Evidence
@@ -27,7 +27,7 @@ class _RewardChange(NamedTuple):
     decided: list[Decided]
 
 
-RewardChanges: TypeAlias = list[_RewardChange]
+type RewardChanges = list[_RewardChange]
 """The changes that the core has computed for the current sample."""
 
 

@@ -8,13 +8,13 @@ if it is empty.  A sample begins when the last message about the one before has 
 from collections import Counter
 from collections.abc import Iterable, Sequence
 from itertools import accumulate
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_core import Config
 from poqi_core.messages.message_types import Message
 from poqi_runner.simulation.message_size import SCORE, MessageSizes
 
-Histogram: TypeAlias = Sequence[tuple[int, int]]
+type Histogram = Sequence[tuple[int, int]]
 """Each value, in ascending order, with the number of samples that have it."""
 
 

@@ -7,13 +7,13 @@ There, the number of messages depends on the pattern of lies, but not on the lab
 
 from collections.abc import Mapping, Sequence
 from fractions import Fraction
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_core import Config, Label
 from poqi_runner.simulation.network import MessageExchange, SendingOrder, SentCounts
 from poqi_runner.simulation.roles import Roles
 
-LiePattern: TypeAlias = tuple[tuple[int, ...], ...]
+type LiePattern = tuple[tuple[int, ...], ...]
 """Pattern of lies: which nodes hear the same label from a liar.
 
 Receivers that hear the same label form a group, which is named after its lowest node number.  The

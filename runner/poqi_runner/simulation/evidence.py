@@ -1,7 +1,7 @@
 """The evidence on which each simulated honest node has agreed, as a table of votes."""
 
 from collections.abc import Iterable, Sequence
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -10,7 +10,7 @@ from poqi_core import Label
 from poqi_core.messages.message_types import Evidence, SignedPrediction
 from poqi_core.messages.prediction import ABSTAINS, Batch, labels_of
 
-SignedLabels: TypeAlias = tuple[tuple[int, Label], ...]
+type SignedLabels = tuple[tuple[int, Label], ...]
 """The evidence for one sample, as ``(node, label)``.  It is empty if none was agreed."""
 
 

@@ -10,7 +10,7 @@ about it, for a conflict sample waits for a later decision.
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -33,7 +33,7 @@ from poqi_runner.simulation.step_cache import forget_proofs
 _LEAD = 4
 """How many samples before the wanted one the caches are left, at the first attempt."""
 
-ClassesOf: TypeAlias = Callable[[int], Sequence[Label]]
+type ClassesOf = Callable[[int], Sequence[Label]]
 """Sample -> the class for which each of its scores stands."""
 
 

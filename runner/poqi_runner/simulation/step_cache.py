@@ -14,7 +14,7 @@ cached states lose these proofs between two samples, and then repeat.
 
 from collections.abc import Mapping
 from fractions import Fraction
-from typing import NamedTuple, TypeAlias, cast
+from typing import NamedTuple, cast
 
 from poqi_core import Config, Label, NodeState, initial, step
 from poqi_core.messages.events import Event, Received, Sample
@@ -94,7 +94,7 @@ class BookEntry(NamedTuple):
     ends_in_conflict: bool
 
 
-SentMessage: TypeAlias = tuple[tuple[int, ...], str, Event]
+type SentMessage = tuple[tuple[int, ...], str, Event]
 """Sent message: ``(recipients, message class name, event that its arrival triggers)``."""
 
 

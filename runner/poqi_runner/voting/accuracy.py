@@ -4,7 +4,7 @@ An accuracy is a share of the samples with a true label, and an undecided sample
 """
 
 from math import fsum
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -18,7 +18,7 @@ from poqi_runner.voting.weights import Floats
 METHODS = ("weighted_average", "majority", "median", "trimmed_mean", "geometric_median", "poqi")
 """The baselines that ``poqi evaluate`` shows, and the vote."""
 
-Shares: TypeAlias = dict[str, float]
+type Shares = dict[str, float]
 """Each of :data:`METHODS` -> a share of the samples, from 0 to 1."""
 
 

@@ -7,7 +7,6 @@ set, counts as a sample.
 from collections.abc import Iterator
 from functools import cached_property
 from math import prod
-from typing import TypeAlias
 
 import numpy as np
 from numpy.typing import NDArray
@@ -15,9 +14,9 @@ from numpy.typing import NDArray
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_runner.votes import SparseVotes
 
-Integers: TypeAlias = NDArray[np.int64]
+type Integers = NDArray[np.int64]
 
-VoteTable: TypeAlias = Integers | SparseVotes
+type VoteTable = Integers | SparseVotes
 """Each model's label, or -1, in an array of shape (models, samples, ...); or a list of votes."""
 
 _BLOCK = 1 << 16

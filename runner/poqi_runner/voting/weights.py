@@ -13,7 +13,7 @@ With too few votes for a matrix of confusions, as for free answers, a voter has 
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from numbers import Real
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Literal, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -31,10 +31,10 @@ from poqi_runner.voting.tally import (
     votes_of_models,
 )
 
-Floats: TypeAlias = NDArray[np.float64]
+type Floats = NDArray[np.float64]
 
-StatedWeights: TypeAlias = Sequence[float] | Mapping[str, float] | Floats
-GivenWeights: TypeAlias = Literal["learned"] | StatedWeights
+type StatedWeights = Sequence[float] | Mapping[str, float] | Floats
+type GivenWeights = Literal["learned"] | StatedWeights
 """``"learned"``, or a number for each model: in their order, or by their names."""
 
 _BILLION = 1e9

@@ -5,22 +5,12 @@ The search has no optimisations, so it is easy to see that it is correct.
 
 from collections.abc import Hashable, Iterator, Sequence
 from itertools import product
-from typing import Generic, NamedTuple, TypeAlias
+from typing import NamedTuple
 
-from poqi_checker.system import (
-    Event,
-    Ignored,
-    Message,
-    Observer,
-    ProcessDelivery,
-    Seen,
-    Shown,
-    State,
-    System,
-)
+from poqi_checker.system import Ignored, Observer, ProcessDelivery, System
 
 
-class Process(NamedTuple, Generic[State, Message, Seen]):
+class Process[State: Hashable, Message: Hashable, Seen: Hashable](NamedTuple):
     """The part of a global state that belongs to one process.
 
     Attributes:
@@ -34,14 +24,22 @@ class Process(NamedTuple, Generic[State, Message, Seen]):
     seen: Seen
 
 
-World: TypeAlias = tuple[Process[State, Message, Seen], ...]
+type World[State: Hashable, Message: Hashable, Seen: Hashable] = tuple[
+    Process[State, Message, Seen], ...
+]
 """A global state: the state of each process."""
 
-Visible: TypeAlias = tuple[Hashable, ...]
+type Visible = tuple[Hashable, ...]
 """What the observer remembers of each process to check the properties."""
 
 
-class PlainExplorer(Generic[State, Event, Message, Shown, Seen]):
+class PlainExplorer[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+]:
     """A search of all reachable global states of a system.
 
     Attributes:

@@ -6,7 +6,7 @@ have identical or nearly identical steps, so that an unsound reduction would con
 
 from collections.abc import Collection, Hashable, Iterable, Sequence
 from random import Random
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.system import Ignored, Outcome, System
 
@@ -36,7 +36,7 @@ class Occurrence(NamedTuple):
     progress: bool
 
 
-Step: TypeAlias = Outcome[int, Word, str]
+type Step = Outcome[int, Word, str]
 
 
 class RandomSystem(System[int, Occurrence, Word, str]):

@@ -22,7 +22,6 @@ from poqi_checker.poqi_protocol.all_nodes.observers import RecordObserver
 from poqi_checker.poqi_protocol.all_nodes.system import PoqiSystem
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
 from poqi_checker.question import Question
-from poqi_checker.system import Event, Message, Seen, Shown, State
 from poqi_core.properties import property_named
 from poqi_core.readings import HARDENED, PAPER, Readings
 from poqi_core.runs.run import Run
@@ -120,7 +119,13 @@ class TestBounds:
         assert ask("AAAA", "asynchronous", views=1).verdict.value == "holds"
 
 
-def stays_undecided(
+def stays_undecided[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+](
     plain: PlainExplorer[State, Event, Message, Shown, Seen],
     undecided: set[World[State, Message, Seen]],
 ) -> bool:

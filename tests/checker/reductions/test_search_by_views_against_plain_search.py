@@ -10,7 +10,6 @@ from dataclasses import dataclass, replace
 from functools import lru_cache
 from itertools import combinations, islice
 from random import Random
-from typing import TypeAlias
 
 import pytest
 
@@ -42,7 +41,7 @@ from tests.checker.helpers.random_questions_for_views import (
 from tests.checker.helpers.silent_observer import SilentObserver
 from tests.soaking import in_soak, scaled, seed_range
 
-Records: TypeAlias = tuple[Record, ...]
+type Records = tuple[Record, ...]
 """The record of each honest node, in ascending order of the nodes."""
 
 

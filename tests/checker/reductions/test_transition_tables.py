@@ -5,7 +5,7 @@ plain search in this file calls the code at every step.
 """
 
 from dataclasses import replace
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import pytest
 
@@ -33,7 +33,7 @@ class Sent(NamedTuple):
     received: Received
 
 
-World: TypeAlias = tuple[tuple[NodeState, ...], tuple[Record, ...], frozenset[Sent]]
+type World = tuple[tuple[NodeState, ...], tuple[Record, ...], frozenset[Sent]]
 """The state and the record of each honest node, and all messages that they have sent."""
 
 

@@ -5,7 +5,6 @@ from dataclasses import fields, is_dataclass, replace
 from fractions import Fraction
 from math import inf, nan
 from random import Random
-from typing import TypeVar
 
 import pytest
 
@@ -24,10 +23,8 @@ NUMBERS = (0, 1, 2, 3, 4, -1, True, 2**31, 2**64, HUGE, -HUGE)
 PROBABILITIES = (0.0, 1.0, 1.5, -0.5, nan, inf, -inf, 1e308, HUGE, True)
 AMOUNTS = (Fraction(-1), Fraction(HUGE, 3), Fraction(1, HUGE))
 
-Value = TypeVar("Value")
 
-
-def spoiled(random: Random, value: Value) -> Value:
+def spoiled[Value](random: Random, value: Value) -> Value:
     """Return ``value`` with a random corruption, such as a huge number or an overlong tuple."""
     made: object = value
     if isinstance(value, Softmax):

@@ -2,12 +2,12 @@
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Mapping
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_traces.tla.values import Function, Value, written
 from tests.spec.helpers.tla_value import entries
 
-GlobalState: TypeAlias = tuple[Value, ...]
+type GlobalState = tuple[Value, ...]
 """A global state: the values of all variables of a TLA+ module, in a fixed order."""
 
 

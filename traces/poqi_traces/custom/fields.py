@@ -4,9 +4,6 @@ import re
 from collections.abc import Callable
 from contextlib import suppress
 from functools import cache
-from typing import TypeVar
-
-Result = TypeVar("Result")
 
 _ADDRESS = re.compile(r" at 0x[0-9a-fA-F]+(?=>)")
 _LONG_NUMBER = re.compile(r"(?<![\w.])(?:(\d{13,15})|(?:0[xX])?([0-9a-fA-F]{11,12}))(?![\w.])")
@@ -14,7 +11,7 @@ _HEAP = 1 << 36
 """How far the address of an object can be from that of another one, at most."""
 
 
-def once_per_class(function: Callable[[type], Result]) -> Callable[[type], Result]:
+def once_per_class[Result](function: Callable[[type], Result]) -> Callable[[type], Result]:
     """Cache a function of a class; unlike ``functools.cache``, this keeps its signature."""
     return cache(function)
 

@@ -4,7 +4,7 @@ import re
 import textwrap
 from collections.abc import Collection, Iterator, Sequence
 from itertools import chain
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_common.words import counted
 from poqi_traces.drawings.diagram import svg_line, svg_text
@@ -26,8 +26,8 @@ class CellLine(NamedTuple):
     says: str = ""
 
 
-Cell: TypeAlias = tuple[CellLine, ...]
-Row: TypeAlias = tuple[Cell, ...]
+type Cell = tuple[CellLine, ...]
+type Row = tuple[Cell, ...]
 
 
 def table_slide(

@@ -23,15 +23,13 @@ from math import isfinite
 from numbers import Real
 from reprlib import Repr
 from types import NoneType
-from typing import NamedTuple, TypeAlias, TypeGuard, TypeVar, get_type_hints
+from typing import NamedTuple, TypeGuard, get_type_hints
 
 from poqi_core.messages.message_types import OPTIONAL
 from poqi_traces.itf.annotations import Form, form_of, name_of, tags_of
 from poqi_traces.trace import AddedValue, TraceError
 
-T = TypeVar("T")
-
-Json: TypeAlias = "bool | int | float | str | list[Json] | dict[str, Json] | None"
+type Json = bool | int | float | str | list[Json] | dict[str, Json] | None
 """A JSON value."""
 
 
@@ -370,7 +368,7 @@ def _in_short(value: Json) -> str:
     return "" if value == "U_OF_UNIT" else str(value)
 
 
-def decode(kind: type[T], value: Json, path: str) -> T:
+def decode[T](kind: type[T], value: Json, path: str) -> T:
     """Convert JSON to a value of the type ``kind``.
 
     ``path`` is the location of the JSON in the file, for error messages.

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from os import PathLike
 from pathlib import Path
-from typing import BinaryIO, NamedTuple, TypeVar
+from typing import BinaryIO, NamedTuple
 
 from poqi_common.file_kinds import MARK
 from poqi_common.utf8 import NotUtf8Error, decode_utf8
@@ -55,8 +55,6 @@ from poqi_traces.itf.migrations import (
 from poqi_traces.text.titles import headline
 from poqi_traces.text.words import parse_pattern, pattern
 from poqi_traces.trace import Breach, Origin, Snapshot, Trace, TraceError, stored_property
-
-AnyTrace = TypeVar("AnyTrace", bound=Trace | OwnTrace)
 
 LARGEST_FILE = 32 * 1024 * 1024
 """The maximum size of a trace file to read, in bytes."""
@@ -268,7 +266,9 @@ def read_any(stream: BinaryIO, name: str) -> Trace | OwnTrace:
     )
 
 
-def _read(stream: BinaryIO, name: str, read_text: Callable[[str], AnyTrace]) -> AnyTrace:
+def _read[AnyTrace: Trace | OwnTrace](
+    stream: BinaryIO, name: str, read_text: Callable[[str], AnyTrace]
+) -> AnyTrace:
     """Read the text of ``stream``, and convert it with ``read_text``.  Errors name the file."""
     data = stream.read(LARGEST_FILE + 1)
     if len(data) > LARGEST_FILE:

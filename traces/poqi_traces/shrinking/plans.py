@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
 from statistics import mode
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_core.messages.events import Crash, Event, Received, Sample
 from poqi_core.messages.message_types import (
@@ -31,7 +31,7 @@ from poqi_core.runs.run import Delivery, Run
 from poqi_traces.shrinking.freedom import Freedom
 from poqi_traces.shrinking.renaming import Renaming, labels_in
 
-Plan: TypeAlias = Callable[[], Run | None]
+type Plan = Callable[[], Run | None]
 """Builds a plan, if the question allows it.  Most are never built, as a better run comes first."""
 
 

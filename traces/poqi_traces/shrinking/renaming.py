@@ -7,14 +7,11 @@ message needs no change here.
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field, is_dataclass
 from operator import attrgetter
-from typing import TypeVar
 
 from poqi_core.bit_masks import nodes_of
 from poqi_core.messages.message_types import SignedPrediction, ViewChange
 from poqi_core.messages.prediction import Batch, Label, label_or_batch_of, labels_of
 from poqi_core.runs.run import Delivery
-
-_Part = TypeVar("_Part")
 
 _LABELS = "label", "final", "prediction"
 
@@ -45,7 +42,7 @@ class Renaming:
         """Return ``delivery`` with the new names."""
         return Delivery(self.node(delivery.node), self._part(delivery.event, 0), delivery.round)
 
-    def _part(self, part: _Part, sample: int) -> _Part:
+    def _part[Part](self, part: Part, sample: int) -> Part:
         """Rename an event, a message, or a certificate in a message about ``sample``."""
         sample = getattr(part, "sample", sample)
         names = getattr(part, "__dataclass_fields__", ())

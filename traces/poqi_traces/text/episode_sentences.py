@@ -1,7 +1,6 @@
 """The summary of a long run: a sentence for each of its episodes (:mod:`.episodes`)."""
 
 from collections.abc import Iterator, Mapping, Sequence
-from typing import TypeVar
 
 from poqi_common.words import joined
 from poqi_core.config import Config
@@ -27,8 +26,6 @@ from poqi_traces.text.episodes import (
 from poqi_traces.text.steps import name_in_words
 from poqi_traces.text.words import evidence_in_words, letter, node_names
 from poqi_traces.trace import Trace
-
-_Key = TypeVar("_Key")
 
 
 def sentences(trace: Trace, story: Sequence[Episode]) -> Iterator[str]:
@@ -128,8 +125,8 @@ def _result(output: Output, *, has_samples: bool) -> str:
     return "declared a conflict"
 
 
-def _keys_by_value(texts: Mapping[_Key, str]) -> dict[str, list[_Key]]:
-    grouped: dict[str, list[_Key]] = {}
+def _keys_by_value[Key](texts: Mapping[Key, str]) -> dict[str, list[Key]]:
+    grouped: dict[str, list[Key]] = {}
     for key, text in texts.items():
         grouped.setdefault(text, []).append(key)
     return grouped

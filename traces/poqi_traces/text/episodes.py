@@ -11,7 +11,6 @@ different samples in it, since their messages then affect each other in both dir
 from collections import Counter
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
-from typing import TypeAlias
 
 from poqi_core.bit_masks import nodes_of
 from poqi_core.config import Config
@@ -103,10 +102,10 @@ class Episode:
         return f"{'still' if own < self.sample else 'already'} at sample {own}"
 
 
-_Place: TypeAlias = tuple[int, int]
+type _Place = tuple[int, int]
 """What orders episodes: the sample and the ballot; in the published protocol, 0 and the view."""
 
-_Story: TypeAlias = dict[_Place, Episode]
+type _Story = dict[_Place, Episode]
 
 
 def episodes(

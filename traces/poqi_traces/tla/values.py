@@ -5,7 +5,7 @@ are equal here if and only if they are equal in TLA+.
 """
 
 from collections.abc import Mapping
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 
 class Name(NamedTuple):
@@ -27,7 +27,7 @@ class Function(NamedTuple):
         return dict(self.pairs)[argument]
 
 
-Value: TypeAlias = "bool | int | str | Name | tuple[Value, ...] | frozenset[Value] | Function"
+type Value = bool | int | str | Name | tuple[Value, ...] | frozenset[Value] | Function
 
 
 def function(values: Mapping[int, Value]) -> Value:

@@ -47,15 +47,13 @@ per slot.  The search prefetches :data:`PENDING` slots ahead.
 If cells couple the processes, ``edges`` has another format (:mod:`.cell_functions`).
 """
 
-from typing import TypeAlias
-
 import numpy as np
 import numpy.typing as npt
 
-Words: TypeAlias = npt.NDArray[np.uint64]
-Numbers: TypeAlias = npt.NDArray[np.int64]
-Int32s: TypeAlias = npt.NDArray[np.int32]
-Flags: TypeAlias = npt.NDArray[np.uint8]
+Words = npt.NDArray[np.uint64]
+Numbers = npt.NDArray[np.int64]
+Int32s = npt.NDArray[np.int32]
+Flags = npt.NDArray[np.uint8]
 
 OCCUPIED = np.uint64(1 << 63)
 STUCK = np.uint64(1 << 62)

@@ -14,8 +14,6 @@ that of a change is the new value.  Before a level is expanded, :func:`specializ
 results that it needs, so that Python can compute them.
 """
 
-from typing import TypeAlias
-
 import numpy as np
 
 from poqi_checker.engine.compiled.array_access import get, inlined, put
@@ -31,7 +29,7 @@ from poqi_checker.engine.compiled.array_format import (
     Words,
 )
 
-Index: TypeAlias = int | np.int64
+Index = int | np.int64
 
 _EMPTY = np.uint64(0)
 _HALF = np.uint64(32)

@@ -1,6 +1,6 @@
 """Encode the steps of processes with cells as arrays; ``cell_functions.py`` has the format."""
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Hashable, Iterable
 from contextlib import suppress
 
 import numpy as np
@@ -10,7 +10,6 @@ from poqi_checker.budget import Budget, ExhaustedError, bounded_by
 from poqi_checker.engine.cells import CoupledProcesses
 from poqi_checker.engine.compiled.array_format import COUNTS, HALTS, NO_MASKS, Flags, Words
 from poqi_checker.engine.compiled.packed_steps import PackedSteps, StepArrays
-from poqi_checker.system import Event, Message, Seen, Shown, State
 
 _FIRST_SLOTS, _GROWTH = 1 << 12, 4
 _FILLED = 0.4
@@ -22,7 +21,13 @@ _AT_ONCE = 1 << 16
 """The number of states that are surveyed between two checks of the budget."""
 
 
-class PackedCells(PackedSteps[State, Event, Message, Shown, Seen]):
+class PackedCells[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+](PackedSteps[State, Event, Message, Shown, Seen]):
     """The steps of processes with cells, encoded as arrays as far as a search has needed them."""
 
     def __init__(self, processes: CoupledProcesses[State, Event, Message, Shown, Seen]) -> None:

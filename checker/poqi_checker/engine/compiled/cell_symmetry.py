@@ -8,14 +8,13 @@ the reduction.
 """
 
 from collections import defaultdict
-from collections.abc import Iterable, Sequence
-from typing import Generic
+from collections.abc import Hashable, Iterable, Sequence
 
 import numpy as np
 
 from poqi_checker.engine.cells import CoupledProcesses, CoupledStep
 from poqi_checker.engine.compiled.symmetry import UNKNOWN, AsymmetryError, extended
-from poqi_checker.system import Event, Message, ModelError, Seen, Shown, State
+from poqi_checker.system import ModelError
 
 
 def _link(ours: dict[int, int], theirs: dict[int, int], one: int, other: int) -> bool:
@@ -30,7 +29,13 @@ def _link(ours: dict[int, int], theirs: dict[int, int], one: int, other: int) ->
     return is_new
 
 
-class CellSwap(Generic[State, Event, Message, Shown, Seen]):
+class CellSwap[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+]:
     """A trial swap of two processes with cells, in the form of :class:`.Trial`."""
 
     def __init__(

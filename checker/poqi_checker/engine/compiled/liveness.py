@@ -1,6 +1,6 @@
 """The state graph of the ``fast`` engine, written and searched by compiled functions."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Hashable, Sequence
 
 import numpy as np
 
@@ -19,7 +19,6 @@ from poqi_checker.engine.compiled.packed_steps import PackedSteps
 from poqi_checker.engine.graph_functions import NO_STATE, Integers
 from poqi_checker.engine.state_graph import StateGraph
 from poqi_checker.engine.transition_table import Processes, Vector
-from poqi_checker.system import Event, Message, Seen, Shown, State
 
 _STATES_AT_ONCE = 1 << 18
 """The number of states whose edges are written between two checks of the budget."""
@@ -31,7 +30,13 @@ _BYTES_A_STATE, _BYTES_AN_EDGE = 80, 8
 _KIBIBYTE = 1024
 
 
-class CompiledStateGraph(StateGraph[State, Event, Message, Shown, Seen]):
+class CompiledStateGraph[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+](StateGraph[State, Event, Message, Shown, Seen]):
     """The state graph of a search in compiled code."""
 
     _loops, _steps_at_once = liveness_functions, 1 << 22

@@ -1,7 +1,6 @@
 """Compiled loops for liveness: those that write a state graph, and :mod:`.graph_functions`."""
 
 from collections.abc import Callable
-from typing import TypeVar
 
 import numpy as np
 from numba import njit
@@ -26,10 +25,8 @@ from poqi_checker.engine.graph_functions import NO_STATE, PROGRESS
 _HALF = np.uint64(32)
 _LOWER_HALF = np.uint64(2**32 - 1)
 
-Function = TypeVar("Function")
 
-
-def compiled(signature: str) -> Callable[[Function], Function]:
+def compiled[Function](signature: str) -> Callable[[Function], Function]:
     """Return a decorator that compiles a function with numba.
 
     ``signature`` is the function's numba type signature.

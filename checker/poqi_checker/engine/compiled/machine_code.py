@@ -16,7 +16,7 @@ from hashlib import sha256
 from inspect import signature
 from pathlib import Path
 from subprocess import DEVNULL, Popen
-from typing import Protocol, TypeAlias
+from typing import Protocol
 
 import llvmlite.binding as llvm
 import numpy as np
@@ -42,7 +42,7 @@ _CHECKSUM = 32
 
 _background_processes: list[Popen[bytes]] = []
 
-Array: TypeAlias = Words | Numbers | Flags
+type Array = Words | Numbers | Flags
 
 
 class Call(Protocol):

@@ -1,8 +1,8 @@
 """Encode the transition tables of the processes as arrays for compiled code."""
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
-from typing import Generic, NamedTuple
+from typing import NamedTuple
 
 import numpy as np
 import numpy.typing as npt
@@ -25,7 +25,6 @@ from poqi_checker.engine.compiled.packed_states import (
     words_for_messages,
 )
 from poqi_checker.engine.transition_table import Edge, Processes
-from poqi_checker.system import Event, Message, Seen, Shown, State
 
 _WORD = 2**WORD_BITS - 1
 _HALF_BITS = 32
@@ -61,7 +60,13 @@ class StepArrays(NamedTuple):
         return search_functions(self.packing.words, self.masks)
 
 
-class PackedSteps(Generic[State, Event, Message, Shown, Seen]):
+class PackedSteps[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+]:
     """The transition tables of all processes, encoded as arrays for compiled code.
 
     The arrays contain only the steps from local states that the search has reached so far.

@@ -11,10 +11,10 @@ To save memory, states are stored without their predecessors.  A counterexample 
 reconstructed backwards, level by level.
 """
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from itertools import chain
 from operator import ne
-from typing import TYPE_CHECKING, Generic
+from typing import TYPE_CHECKING
 
 import numpy as np
 
@@ -40,23 +40,19 @@ from poqi_checker.engine.first_run import first_run, violates
 from poqi_checker.engine.level_work import LevelWork
 from poqi_checker.engine.resume import SavedStates, UnfinishedSearch
 from poqi_checker.engine.transition_table import Edge, Processes, Tables, Vector
-from poqi_checker.system import (
-    Alike,
-    Event,
-    Exploration,
-    Message,
-    Observer,
-    Seen,
-    Shown,
-    State,
-    ViolatingRun,
-)
+from poqi_checker.system import Alike, Exploration, Observer, ViolatingRun
 
 if TYPE_CHECKING:
     from poqi_checker.engine.compiled.liveness import CompiledStateGraph
 
 
-class FastEngine(Generic[State, Event, Message, Shown, Seen]):
+class FastEngine[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+    Seen: Hashable,
+]:
     """A breadth-first search of all interleavings, in compiled code."""
 
     def __init__(

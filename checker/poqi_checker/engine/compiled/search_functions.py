@@ -14,8 +14,6 @@ verification of concurrent systems", 1996) to breadth-first search.  Steps that 
 need not commute, so with cells every successor is looked up.
 """
 
-from typing import TypeAlias
-
 import numpy as np
 
 from poqi_checker.engine.compiled.array_access import (
@@ -54,7 +52,7 @@ from poqi_checker.engine.compiled.array_format import (
 from poqi_checker.engine.compiled.cell_functions import follow, specialized_survey
 from poqi_checker.engine.compiled.symmetry_functions import choose_images
 
-Index: TypeAlias = int | np.int64
+Index = int | np.int64
 
 _EMPTY = np.uint64(0)
 _BUSY = np.uint64(1)

@@ -19,7 +19,7 @@ from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from math import factorial, prod
-from typing import Generic, Protocol
+from typing import Protocol
 
 import numpy as np
 
@@ -31,7 +31,6 @@ from poqi_checker.engine.compiled.packed_steps import PackedSteps, StepArrays
 from poqi_checker.engine.compiled.threads import Blocks, LevelResult, Worker
 from poqi_checker.engine.resume import Images
 from poqi_checker.engine.transition_table import Automaton, Edge, LocalStates, bits
-from poqi_checker.system import Event, Message, Seen, Shown, State
 
 STATES_BEFORE_SYMMETRY = 1 << 19
 """The number of states at which a search starts to try symmetry reduction.  In a smaller search,
@@ -98,7 +97,7 @@ def extended(
     return longer
 
 
-class Swap(Generic[State, Event, Message, Shown, Seen]):
+class Swap[State: Hashable, Event: Hashable, Message: Hashable, Shown: Hashable, Seen: Hashable]:
     """A trial swap of two processes without cells, in the form of :class:`Trial`.
 
     The swap maps each local state and each message to its *counterpart*.  For example, swapping

@@ -30,7 +30,7 @@ from dataclasses import fields, replace
 from fractions import Fraction
 from functools import cache, partial
 from itertools import product
-from typing import NamedTuple, NoReturn, TypeVar, cast
+from typing import NamedTuple, NoReturn, cast
 
 from poqi_checker.budget import Budget
 from poqi_checker.instance import Instance
@@ -69,8 +69,6 @@ from poqi_core.protocols.protocol_choice import protocol_of
 from poqi_core.protocols.running_timers import duration
 from poqi_core.runs.run import Run
 from poqi_core.step import step
-
-_Thing = TypeVar("_Thing")
 
 _KINDS = {"view": "view", "opened": "view", "sample": "sample", "index": "sample"}
 """The fields of states, events and outputs that are positions."""
@@ -119,13 +117,15 @@ def _name_field(thing: object, name: str) -> str:
     return f"{type(_unwrap(thing)).__name__}.{name}"
 
 
-def _convert(config: Config, thing: _Thing, convert: Callable[[str, int, str], object]) -> _Thing:
+def _convert[Thing](
+    config: Config, thing: Thing, convert: Callable[[str, int, str], object]
+) -> Thing:
     """Return an event or an output in which each position, and a quoted reward, is converted.
 
     ``convert`` gets the kind of the number, the number, and the name of its field.
     """
     if isinstance(thing, (Send, Received)):
-        return cast("_Thing", replace(thing, message=_convert(config, thing.message, convert)))
+        return cast("Thing", replace(thing, message=_convert(config, thing.message, convert)))
     form: type = type(thing)
     if not (named := _list_fields_to_convert(form, config.names_samples)):
         return thing
@@ -223,10 +223,10 @@ class AnySampleSteps(AbstractSteps):
             return cast("Pool", flat[place])
         return super()._fill_next(flat, place, view, ends)
 
-    def _rule(self, function: _Thing) -> _Thing:
+    def _rule[Thing](self, function: Thing) -> Thing:
         return self.core.copy(function)
 
-    def _list_branches(self, run: Callable[[_AnySample], _Thing]) -> list[_Thing]:
+    def _list_branches[Thing](self, run: Callable[[_AnySample], Thing]) -> list[Thing]:
         def compare(ask: Ask) -> bool:
             if (line := self.watch.find_running_edit()) is not None:
                 self.guesses[line] = None
@@ -235,9 +235,9 @@ class AnySampleSteps(AbstractSteps):
         nodes = self._config.nodes
         return list_branches(lambda ask: run(_AnySample(nodes, ask, partial(compare, ask))))
 
-    def _run_rule(
-        self, sample: _AnySample, rule: Callable[[Config], _Thing], *, is_over: bool = False
-    ) -> _Thing:
+    def _run_rule[Thing](
+        self, sample: _AnySample, rule: Callable[[Config], Thing], *, is_over: bool = False
+    ) -> Thing:
         """Call ``rule`` with a fresh configuration, which it must not change."""
         config = self._configs.begin_step(sample.ask, is_over=is_over)
         with running_rules(self.watch):

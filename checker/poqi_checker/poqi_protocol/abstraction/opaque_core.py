@@ -23,7 +23,7 @@ from fractions import Fraction
 from functools import _lru_cache_wrapper, cached_property, partial
 from operator import is_
 from types import CellType, FunctionType, ModuleType, NoneType
-from typing import NoReturn, ParamSpec, TypeVar, cast
+from typing import NoReturn, cast
 
 from poqi_checker.poqi_protocol.abstraction.opaque_numbers import OPAQUE, OpaqueFraction
 from poqi_checker.poqi_protocol.results.verdicts import Status
@@ -31,9 +31,6 @@ from poqi_checker.poqi_protocol.stand_ins.scan import UnsupportedError, has_own_
 from poqi_common import source
 from poqi_core.config import Config
 from poqi_core.node.node_in_step import Node
-
-_Given = ParamSpec("_Given")
-_Value = TypeVar("_Value")
 
 _SCALARS = NoneType, bool, int, float, str, bytes, Fraction, *OPAQUE
 _WITHOUT_CONTENTS = *_SCALARS, Enum, type, ModuleType, FunctionType
@@ -87,13 +84,13 @@ class OpaqueCore:
         """The names that the copies may use, each with its copied module or class."""
         self._builtins = vars(builtins) | {"__import__": self._import}
 
-    def copy(self, value: _Value) -> _Value:
+    def copy[Value](self, value: Value) -> Value:
         """Return what takes the place of ``value`` in the copy; that is mostly ``value`` itself."""
         if id(value) not in self._copies:
             self._note(value, self._make_copy(value))
-        return cast("_Value", self._copies[id(value)][1])
+        return cast("Value", self._copies[id(value)][1])
 
-    def keep(self, name: str, value: _Value) -> _Value:
+    def keep[Value](self, name: str, value: Value) -> Value:
         """Return ``value``, which the running step must not change."""
         self.kept.append((name, [value] if type(value) in _SCALARS else list_contents(value)))
         return value
@@ -115,7 +112,7 @@ class OpaqueCore:
             if has_opaque_part(value):
                 refuse_memory(f"{holder.__name__}.{name}")
 
-    def _note(self, value: object, copied: _Value) -> _Value:
+    def _note[Value](self, value: object, copied: Value) -> Value:
         """Remember a copy before it is filled, as its parts may lead back to it."""
         self._copies[id(value)] = value, copied
         return copied
@@ -154,10 +151,10 @@ class OpaqueCore:
                 copied[key] = self.copy(item)
         return copied
 
-    def _without_cache(
-        self, name: str, function: Callable[_Given, _Value]
-    ) -> Callable[_Given, _Value]:
-        def call(*arguments: _Given.args, **named: _Given.kwargs) -> _Value:
+    def _without_cache[**Given, Value](
+        self, name: str, function: Callable[Given, Value]
+    ) -> Callable[Given, Value]:
+        def call(*arguments: Given.args, **named: Given.kwargs) -> Value:
             return self.keep(name, self.copy(function)(*arguments, **named))
 
         self.copy(function)

@@ -9,17 +9,16 @@ import operator
 import sys
 from collections.abc import Callable
 from fractions import Fraction
-from typing import NoReturn, TypeAlias, TypeVar, cast
+from typing import NoReturn, cast
 
 from poqi_checker.budget import check_budget
 from poqi_checker.field_watch import is_only_printed
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_checker.poqi_protocol.stand_ins.scan import UnsupportedError, refuse_other_uses
 
-Ask: TypeAlias = Callable[[], bool]
+type Ask = Callable[[], bool]
 """A function that answers the next question."""
 
-_Result = TypeVar("_Result")
 
 _MOST_QUESTIONS = 40
 """More questions in one run are taken for a loop that ends only at a certain value."""
@@ -46,7 +45,7 @@ def refuse(kind: str, field: str = "") -> NoReturn:
     raise UnsupportedError(Status.NEEDS_NUMBER, field=field, advice=_ALLOWED[kind])
 
 
-def list_branches(run: Callable[[Ask], _Result]) -> list[_Result]:
+def list_branches[Result](run: Callable[[Ask], Result]) -> list[Result]:
     """Return the result of ``run`` for each way to answer its questions."""
     results, waiting, answers, asked = [], [list[bool]()], list[bool](), 0
 

@@ -32,7 +32,7 @@ from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace
 from operator import itemgetter
-from typing import NoReturn, TypeVar, cast
+from typing import NoReturn, cast
 
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_checker.poqi_protocol.stand_ins.scan import RuleWatch, UnsupportedError
@@ -63,8 +63,6 @@ from poqi_core.node.state import NodeState, ViewLog, awaited_sample, finished
 from poqi_core.node.step_outputs import Output, Send
 from poqi_core.protocols.running_timers import added_timers, duration, round_end, running_timers
 from poqi_core.step import step
-
-_Function = TypeVar("_Function")
 
 
 class _UnchosenError(BaseException):
@@ -270,7 +268,7 @@ class AbstractSteps(StepMemory):
         after, outputs = self._rule(step)(config, build_stand_in(get), event)
         return list_writes(after), tuple(map(self._without_quote, outputs))
 
-    def _rule(self, function: _Function) -> _Function:
+    def _rule[Function](self, function: Function) -> Function:
         """Return what is called for a ``function`` of the core."""
         return function
 

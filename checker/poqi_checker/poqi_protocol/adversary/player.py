@@ -4,7 +4,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import replace
-from typing import NamedTuple, Self, TypeAlias
+from typing import NamedTuple, Self
 
 from poqi_checker.budget import check_budget, count_work
 from poqi_checker.poqi_protocol.results.counterexamples import RuleError, require_same_result
@@ -23,10 +23,10 @@ from poqi_core.step import step
 from poqi_traces.effects import has_effect
 from poqi_traces.outcome_types import blame_outcome, check_settled
 
-Result: TypeAlias = tuple[NodeState, tuple[Output, ...]]
+type Result = tuple[NodeState, tuple[Output, ...]]
 """What ``step`` returns."""
 
-Watcher: TypeAlias = Callable[[Config, NodeState, Event], None]
+type Watcher = Callable[[Config, NodeState, Event], None]
 """A function that is told the arguments of a step."""
 
 _watcher: ContextVar[Watcher | None] = ContextVar("_watcher", default=None)

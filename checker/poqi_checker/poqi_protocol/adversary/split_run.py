@@ -7,7 +7,7 @@ steps.  :meth:`SplitRun.decisions` plays a situation once, and then repeats its 
 from collections import defaultdict
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.instance import Pattern, faulty_in
 from poqi_checker.poqi_protocol.adversary.splitting import Split, SplittingLiars
@@ -24,7 +24,7 @@ from poqi_core.runs.run import Delivery
 from poqi_core.step import step
 from poqi_traces.effects import has_effect
 
-Scores: TypeAlias = Callable[[int, int], Prediction]
+type Scores = Callable[[int, int], Prediction]
 """``(sample, node)`` -> what the node's model answers; samples count from the attack's first."""
 
 _ROUNDS_OF_A_VIEW = 10

@@ -12,7 +12,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Mapping, Sequence
 from enum import Enum
 from fractions import Fraction
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.instance import Pattern, faulty_in
 from poqi_core.config import Config
@@ -29,7 +29,7 @@ from poqi_core.messages.message_types import (
 from poqi_core.messages.prediction import Label, Prediction, Softmax, label_of
 from poqi_core.node.state import NodeState, finished
 
-Lie: TypeAlias = tuple[int, Received]
+type Lie = tuple[int, Received]
 """The recipient of a liar's message, and the message."""
 
 _NO_REWARD = Fraction(0)

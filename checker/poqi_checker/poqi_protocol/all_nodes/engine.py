@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple, TypeAlias, cast
+from typing import NamedTuple, cast
 
 from poqi_checker.budget import Budget
 from poqi_checker.engine.plain_search import Interleavings
@@ -35,11 +35,11 @@ from poqi_checker.poqi_protocol.all_nodes.system import HonestMessage, PoqiSyste
 from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import Finding, RulesMet, SearchResult, Status
 from poqi_checker.question import Question
-from poqi_checker.system import Exploration, Seen, System, ViolatingRun
+from poqi_checker.system import Exploration, System, ViolatingRun
 from poqi_core.properties import Property
 from poqi_core.runs.run import Delivery, Run
 
-PoqiTables: TypeAlias = Tables[Hashable, PossibleEvent, HonestMessage, Facts]
+type PoqiTables = Tables[Hashable, PossibleEvent, HonestMessage, Facts]
 
 
 def system_of(question: Question, instance: Instance, properties: Sequence[Property]) -> PoqiSystem:
@@ -131,7 +131,7 @@ class _Explorer:
     tables: PoqiTables | LockStepTables
     names_signers: bool
 
-    def search(
+    def search[Seen: Hashable](
         self,
         group: Sequence[Property],
         observer: PropertyObserver[Seen],
@@ -175,7 +175,9 @@ class _Explorer:
             met=RulesMet(place=counted or ""),
         )
 
-    def _in_any_order(self, tables: PoqiTables, observer: PropertyObserver[Seen]) -> _Explored:
+    def _in_any_order[Seen: Hashable](
+        self, tables: PoqiTables, observer: PropertyObserver[Seen]
+    ) -> _Explored:
         """Explore the asynchronous network, in which messages arrive in any order."""
         question = self.question
         if question.engine == "fast":
@@ -197,7 +199,7 @@ class _Explorer:
             lambda: not all(acyclic(table.moves()) for table in tables.processes),
         )
 
-    def _in_rounds(
+    def _in_rounds[Seen: Hashable](
         self,
         tables: LockStepTables,
         observer: PropertyObserver[Seen],

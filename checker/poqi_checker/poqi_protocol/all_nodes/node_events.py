@@ -6,7 +6,7 @@ States and events are their numbers in :class:`poqi_core.runs.lock_step_rounds.R
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import cache, cached_property, partial
-from typing import Protocol, TypeAlias
+from typing import Protocol
 
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.all_nodes.records import REMARKS, Facts, observed_outputs
@@ -18,7 +18,7 @@ from poqi_core.node.step_outputs import Output, Send
 from poqi_core.runs.lock_step_rounds import NodeInRound
 from poqi_traces.effects import has_effect
 
-Lies: TypeAlias = Callable[[Instance], Iterable[tuple[Received, tuple[Statement, ...]]]]
+type Lies = Callable[[Instance], Iterable[tuple[Received, tuple[Statement, ...]]]]
 """Lists what the liars of a case can send, each with the honest statements that it quotes."""
 
 

@@ -4,13 +4,13 @@ The properties themselves are in ``poqi_core/properties.py``.  A new property ne
 and neither does a new type of output.
 """
 
-from collections.abc import Collection, Sequence
+from collections.abc import Collection, Hashable, Sequence
 from typing import Protocol
 
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.all_nodes.records import Facts, Recorder
 from poqi_checker.poqi_protocol.results.declared_parts import guarded
-from poqi_checker.system import Observer, Seen
+from poqi_checker.system import Observer
 from poqi_core.history import Facet, Record
 from poqi_core.messages.message_types import Message
 from poqi_core.misbehaviour import without_reward
@@ -18,7 +18,7 @@ from poqi_core.node.step_outputs import Send
 from poqi_core.properties import Property
 
 
-class PropertyObserver(Observer[Facts, Seen], Protocol[Seen]):
+class PropertyObserver[Seen: Hashable](Observer[Facts, Seen], Protocol):
     """An observer that checks properties, and detects those that hold only vacuously.
 
     For example, ``agreement`` holds vacuously if there is no run in which two honest nodes decide.

@@ -11,7 +11,7 @@ events, lies included, are in :mod:`..all_nodes.node_events`.
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise, product
-from typing import Generic, NamedTuple, TypeAlias, TypeVar
+from typing import NamedTuple
 
 from poqi_checker.budget import check_budget, count_work
 from poqi_checker.engine.search import StateSpace, Successors
@@ -24,7 +24,7 @@ from poqi_checker.poqi_protocol.all_nodes.shared_rules import WORK_OF_AN_EVENT, 
 from poqi_checker.poqi_protocol.all_nodes.signers import anonymous_output, anonymous_state
 from poqi_checker.poqi_protocol.all_nodes.skipped_events import premise_of
 from poqi_checker.poqi_protocol.all_nodes.system import PoqiSystem
-from poqi_checker.system import Observer, ProcessDelivery, Seen
+from poqi_checker.system import Observer, ProcessDelivery
 from poqi_core.interning import Numbering
 from poqi_core.messages.events import Crash, Event
 from poqi_core.messages.quoted_signatures import statements
@@ -72,7 +72,7 @@ class StateBeforeRound(NamedTuple):
     """Bit mask of the statements that honest nodes have signed, which faulty nodes can quote."""
 
 
-EventPath: TypeAlias = tuple[int, int, tuple[int, ...]]
+type EventPath = tuple[int, int, tuple[int, ...]]
 """A node's events in a round, as ``(length, count of liars' messages, event numbers)``.
 
 The search keeps the smallest tuple, so it prefers shorter paths, and then fewer messages from
@@ -82,10 +82,8 @@ liars.
 NO_EVENTS: EventPath = (0, 0, ())
 """The empty sequence of events."""
 
-Following: TypeAlias = dict[int, list[StateBeforeRound]]
+type Following = dict[int, list[StateBeforeRound]]
 """A number of events -> the global states after a round of that length."""
-
-Reached = TypeVar("Reached", ObservedNode, Moment)
 
 
 class LocalRound(NamedTuple):
@@ -104,7 +102,7 @@ class LocalRound(NamedTuple):
 
 
 @dataclass
-class KnownRounds(Generic[Seen]):
+class KnownRounds[Seen: Hashable]:
     """The rounds that searches have computed, for observers that record the same.
 
     Attributes:
@@ -164,7 +162,7 @@ class LockStepTables(NodeEvents):
         return self._signed_by[packet]
 
 
-class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Seen]):
+class LockStepStateSpace[Seen: Hashable](StateSpace[StateBeforeRound, core.Delivery]):
     """The global states of an instance in lock-step rounds, as a graph for :class:`.Search`."""
 
     def __init__(
@@ -505,7 +503,9 @@ class LockStepStateSpace(StateSpace[StateBeforeRound, core.Delivery], Generic[Se
         return awaited_sample(self._rules.states.values[state]), self._rules.is_within_limits(state)
 
 
-def _keep_best(found: dict[Reached, EventPath], reached: Reached, path: EventPath) -> None:
+def _keep_best[Reached: (ObservedNode, Moment)](
+    found: dict[Reached, EventPath], reached: Reached, path: EventPath
+) -> None:
     """Store ``path`` as the path to ``reached``, unless a better one is known.
 
     Shorter paths are better, and ties go to the one with fewer messages from faulty nodes.

@@ -2,7 +2,7 @@
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence
 from copy import copy
-from typing import Self, TypeAlias
+from typing import Self
 
 from poqi_checker.budget import count_work
 from poqi_core.node.state import NodeState, awaited_sample
@@ -15,7 +15,7 @@ from poqi_traces.effects import has_effect, results_in
 WORK_OF_AN_EVENT = 10
 """The work of trying one event at a node."""
 
-TriedLies: TypeAlias = tuple[list[int], dict[int, int]]
+type TriedLies = tuple[list[int], dict[int, int]]
 """The lies that count in a state: those with results, and each *noted* one with its next state."""
 
 

@@ -13,7 +13,7 @@ deferred until it can complete one (``docs/design/reduced-search.md``).
 
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from itertools import product, starmap
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.budget import count_work
 from poqi_checker.instance import Instance
@@ -132,7 +132,7 @@ class PossibleEvent(NamedTuple):
     sure: bool = True
 
 
-PoqiOutcome: TypeAlias = Outcome[NodeState, HonestMessage, Facts]
+type PoqiOutcome = Outcome[NodeState, HonestMessage, Facts]
 """The result of a PoQI step: the next state, the messages sent, and the facts for properties."""
 
 

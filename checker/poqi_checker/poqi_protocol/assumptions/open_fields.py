@@ -20,7 +20,7 @@ from inspect import isabstract
 from itertools import product
 from random import Random
 from types import MemberDescriptorType, NoneType
-from typing import Any, Literal, NamedTuple, TypeVar, get_args, get_origin, get_type_hints
+from typing import Any, Literal, NamedTuple, get_args, get_origin, get_type_hints
 
 from poqi_checker.field_watch import WatchedField
 from poqi_checker.instance import Instance
@@ -49,8 +49,6 @@ from poqi_core.messages.message_types import (
 )
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.readings import Readings
-
-_Message = TypeVar("_Message", bound=Message)
 
 QUOTED_REWARDS = (Fraction(0), Fraction(1), Fraction(1000))
 """The rewards that liars quote if the rules read them.  These can only show a violation."""
@@ -244,7 +242,7 @@ def _list_choices(alternatives: list[object]) -> tuple[object, ...] | None:
     return tuple(choices)
 
 
-def list_variants(message: _Message, instance: Instance) -> Iterator[_Message]:
+def list_variants[Kind: Message](message: Kind, instance: Instance) -> Iterator[Kind]:
     """Yield ``message`` with each choice of values for the open fields that the rules read."""
     form: type = type(message)
     read = [one for one in _list_fields_of(form) if str(one) in instance.read_fields]
@@ -256,7 +254,7 @@ def list_variants(message: _Message, instance: Instance) -> Iterator[_Message]:
         yield replace(message, **dict(zip(values, chosen, strict=True)))  # type: ignore[arg-type]
 
 
-def draw_variant(message: _Message, random: Random, labels: int = 0) -> _Message:
+def draw_variant[Kind: Message](message: Kind, random: Random, labels: int = 0) -> Kind:
     """Return ``message`` with a drawn value for each open field whose values can be listed.
 
     A label is drawn only if there are ``labels``.  Nothing is drawn for a message without such a

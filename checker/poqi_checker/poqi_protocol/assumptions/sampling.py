@@ -14,7 +14,6 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import fields, is_dataclass, replace
 from itertools import cycle
 from random import Random
-from typing import TypeVar
 
 from poqi_checker.poqi_protocol.assumptions.added_messages import (
     VOTES,
@@ -420,9 +419,6 @@ def walk_of(config: Config, random: Random) -> Walk:
     return WalkInRounds(config, random) if config.has_broadcast else WalkInViews(config, random)
 
 
-Thing = TypeVar("Thing")
-
-
 def does_the_same(
     walk: Walk, event_of: Callable[[Event], Event], output_of: Callable[[Output], Output]
 ) -> bool:
@@ -453,7 +449,7 @@ _NAMING = ("label", "final", "prediction", "message", "evidence", "lock")
 """The names of the fields that can contain labels, in events, messages and outputs."""
 
 
-def renamed(thing: Thing, names: Sequence[Label]) -> Thing:
+def renamed[Thing](thing: Thing, names: Sequence[Label]) -> Thing:
     """Return an event or output in which label ``n`` is replaced by ``names[n]``."""
     other = _renamed(thing, names)
     assert isinstance(other, type(thing))

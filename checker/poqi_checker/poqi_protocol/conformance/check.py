@@ -13,7 +13,7 @@ from contextlib import closing, nullcontext
 from dataclasses import replace
 from functools import cache, reduce
 from importlib import import_module
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.budget import bounded_by, check_budget, show_part_done
 from poqi_checker.poqi_protocol.conformance.concrete_checks import (
@@ -113,7 +113,7 @@ class _Steps(NamedTuple):
     liberties: tuple[str, ...] = ()
 
 
-_Kind: TypeAlias = _StartKind | StepKind | _VoteKind | DutyKind
+type _Kind = _StartKind | StepKind | _VoteKind | DutyKind
 
 
 def _at_most(config: Config, nodes: int) -> Config:

@@ -15,7 +15,7 @@ A *move* is one call of the rules, with an event that is new or comes from the b
 """
 
 from collections.abc import Callable, Iterator
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 NONE = -1
 """The ballot of a lock or of a ballot change that a node does not have, and the like."""
@@ -31,7 +31,7 @@ class Duty(NamedTuple):
     holds: bool
 
 
-Duties: TypeAlias = Iterator[Duty]
+type Duties = Iterator[Duty]
 
 
 def missed(name: str) -> str:

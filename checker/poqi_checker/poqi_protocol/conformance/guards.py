@@ -9,7 +9,7 @@ ballots, and ``v`` and ``w`` are evidence.  :mod:`..proofs` says what the relati
 
 from collections.abc import Collection, Mapping
 from dataclasses import dataclass
-from typing import Protocol, TypeAlias
+from typing import Protocol
 
 
 @dataclass(frozen=True)
@@ -49,7 +49,7 @@ class InQuorum:
     body: Formula
 
 
-Formula: TypeAlias = Atom | Negation | Conjunction | ForAll | InQuorum
+type Formula = Atom | Negation | Conjunction | ForAll | InQuorum
 
 
 def _all(*parts: Formula) -> Formula:

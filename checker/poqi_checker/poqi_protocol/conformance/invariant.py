@@ -6,7 +6,7 @@ tests of validity or its thresholds, since those are what an edit may get wrong.
 
 from collections.abc import Callable, Iterator, Sequence
 from itertools import pairwise
-from typing import NamedTuple, TypeAlias, TypeVar
+from typing import NamedTuple
 
 from poqi_checker.poqi_protocol.conformance.layout import field_at, layout_of
 from poqi_core.config import Config
@@ -26,8 +26,6 @@ from poqi_core.messages.quoted_signatures import Statement, quoted
 from poqi_core.node.state import Answered, BallotLog, BroadcastLog, NodeState
 from poqi_core.protocols.protocol_choice import leader_of
 
-Item = TypeVar("Item")
-
 NO_LOCK = -1
 """The ballot of the lock of a node that has none."""
 
@@ -41,19 +39,19 @@ class LockReport(NamedTuple):
     lock: int
 
 
-Signed: TypeAlias = Callable[[Statement | LockReport], bool]
+type Signed = Callable[[Statement | LockReport], bool]
 """Says whether a signature existed before the step."""
 
-Obligations: TypeAlias = Iterator[tuple[str, bool]]
+type Obligations = Iterator[tuple[str, bool]]
 """Conditions, each after the words for a node that breaks it."""
 
 
-def each_of(items: Sequence[Item]) -> Sequence[Item]:
+def each_of[Item](items: Sequence[Item]) -> Sequence[Item]:
     """Return ``items``, for an obligation on each.  z3 gets any one: a smaller formula."""
     return items
 
 
-def by_source(item: Item) -> Sequence[Item]:
+def by_source[Item](item: Item) -> Sequence[Item]:
     """Return just ``item``.  z3 gets each record that it may be, with facts that it knows."""
     return (item,)
 

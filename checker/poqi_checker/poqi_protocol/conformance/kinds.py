@@ -89,7 +89,7 @@ class LeaderKind(NamedTuple):
     config: Config
 
 
-DutyKind: typing.TypeAlias = LeaderKind | QuoteKind | RetryKind | BufferKind | MoveKind
+type DutyKind = LeaderKind | QuoteKind | RetryKind | BufferKind | MoveKind
 
 
 class Proved(NamedTuple):

@@ -5,12 +5,12 @@ and no others.  :mod:`.invariant` demands the same of the state after it.  The e
 module.
 """
 
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_core.config import Config
 from poqi_core.node.state import BallotLog, BroadcastLog, NodeState, ViewLog
 
-FieldPath: TypeAlias = tuple[str, ...]
+type FieldPath = tuple[str, ...]
 """The attributes that lead from a state to a field, such as ``("ballots", "lock")``."""
 
 

@@ -4,7 +4,6 @@ from collections.abc import Callable, Sequence
 from fractions import Fraction
 from itertools import pairwise
 from random import Random
-from typing import TypeAlias
 
 from poqi_checker.budget import check_budget
 from poqi_checker.poqi_protocol.conformance.formulas import Formulas, problem_in_words, reward
@@ -27,7 +26,7 @@ _TRIALS = 1_000
 """The number of random votes; a tenth of them are about batches."""
 _LONGEST_RANDOM_BATCH = 12
 
-Demands: TypeAlias = Callable[[Config, int, tuple[Fraction, ...], int, Evidence], Obligations]
+type Demands = Callable[[Config, int, tuple[Fraction, ...], int, Evidence], Obligations]
 """One of the lists of obligations in :mod:`.outcome`."""
 
 

@@ -54,7 +54,7 @@ from collections.abc import Container, Hashable, Iterable, Iterator, Sequence
 from functools import cache
 from itertools import filterfalse, islice, product
 from math import inf
-from typing import NamedTuple, TypeAlias, TypeVar, cast
+from typing import NamedTuple, cast
 
 from poqi_checker.budget import Budget, ExhaustedError, check_budget
 from poqi_checker.poqi_protocol.all_nodes.node_events import NodeEvents
@@ -67,16 +67,15 @@ from poqi_core.protocols.running_timers import duration
 from poqi_core.runs.lock_step_rounds import NOTHING, NodeInRound
 from poqi_core.runs.run import Run
 
-LocalState: TypeAlias = tuple[NodeInRound, int]
+type LocalState = tuple[NodeInRound, int]
 """A node within a round, and the number of its record."""
 
-StateSet: TypeAlias = frozenset[int]
+type StateSet = frozenset[int]
 """Local states of one node, by their numbers."""
 
-GlobalState: TypeAlias = tuple[StateSet, ...]
+type GlobalState = tuple[StateSet, ...]
 """A set for each node of ``Run.running``.  A node's index there is its *place*."""
 
-_Value = TypeVar("_Value", bound=Hashable)
 
 # How long a node waits, unless that is the ``duration`` of a timer.  The shortest wait ends first.
 _BUSY = -inf  # A sample or a message has an effect.
@@ -139,9 +138,9 @@ class NodeRounds:
         for part in self.lies, self.events, self:
             vars(part).clear()
 
-    def intern(self, value: _Value) -> _Value:
+    def intern[Value: Hashable](self, value: Value) -> Value:
         """Return one object for all equal values, which then compare at once."""
-        return cast("_Value", self._interned.setdefault(value, value))
+        return cast("Value", self._interned.setdefault(value, value))
 
     def play(self, starts: StateSet) -> NodeRound:
         """Try every order of events, from every member of ``starts``."""

@@ -17,7 +17,6 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from itertools import islice, takewhile
 from threading import Lock
-from typing import TypeVarTuple
 from uuid import uuid4
 
 from poqi_checker.budget import Budget, Resource
@@ -43,8 +42,6 @@ from poqi_common.interrupt import interrupted
 from poqi_common.parallel import Failure, result_of
 from poqi_common.resources import affordable_mebibytes, cores, occupied_kibibytes, share_of_memory
 from poqi_traces.itf.codec import Json
-
-Arguments = TypeVarTuple("Arguments")
 
 _PAUSE = 0.1
 """Seconds for which a result is awaited before the progress and Ctrl-C are looked at."""
@@ -125,7 +122,7 @@ class Machines:
     def watch(self) -> None:
         """Warn if the workers cannot search as they should; this is called often during a wait."""
 
-    def submit(
+    def submit[*Arguments](
         self, function: Callable[[*Arguments], bytes], *arguments: *Arguments
     ) -> Future[bytes]:
         """Give a call to the executor."""

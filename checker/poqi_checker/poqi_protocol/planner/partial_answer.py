@@ -8,7 +8,6 @@ import time
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import AbstractContextManager, contextmanager
 from dataclasses import replace
-from typing import TypeAlias
 
 from poqi_checker.budget import Budget, ExhaustedError, Limits, Resource, bounded_by
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
@@ -29,7 +28,7 @@ from poqi_checker.verdict import Verdict
 from poqi_common.resources import occupied_kibibytes
 from poqi_core.properties import Property
 
-Applies: TypeAlias = Callable[[Question, Property], bool]
+type Applies = Callable[[Question, Property], bool]
 """Whether a method takes a property; the table passes it to whoever must know of a later method."""
 
 _GRACE = 3.0

@@ -5,7 +5,7 @@ from contextlib import closing
 from dataclasses import replace
 from functools import partial
 from itertools import takewhile
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.budget import Budget, Resource, Work
 from poqi_checker.instance import Instance
@@ -14,13 +14,13 @@ from poqi_checker.progress import SharedProgress, WorkerProgress, report_progres
 from poqi_common.parallel import fork_context, in_order, tell_parent
 from poqi_common.resources import occupied_kibibytes
 
-Chunk: TypeAlias = Sequence[Instance]
+type Chunk = Sequence[Instance]
 """Instances that one process searches in a row, so that they share its caches."""
 
-SearchOfChunk: TypeAlias = Callable[[Chunk, Callable[[], Budget]], Iterator[InstanceResult]]
+type SearchOfChunk = Callable[[Chunk, Callable[[], Budget]], Iterator[InstanceResult]]
 """A function that searches a chunk; its second argument gives the budget for each instance."""
 
-Keep: TypeAlias = Callable[[InstanceResult], None]
+type Keep = Callable[[InstanceResult], None]
 """A function that gets each result as soon as its search has ended, and so not in their order."""
 
 
@@ -43,7 +43,7 @@ class SearchedChunk(NamedTuple):
     ceiling: int | None = None
 
 
-Attempt: TypeAlias = Callable[[Iterator[int], int], Generator[SearchedChunk | None]]
+type Attempt = Callable[[Iterator[int], int], Generator[SearchedChunk | None]]
 """A function that searches the numbered chunks with so many workers; None is a killed worker."""
 
 

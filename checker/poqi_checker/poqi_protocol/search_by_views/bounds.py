@@ -7,7 +7,6 @@ that each view needs.
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from itertools import chain, combinations
 from math import inf
-from typing import TypeAlias
 
 from poqi_checker.budget import ExhaustedError, check_budget
 from poqi_checker.instance import Instance
@@ -19,7 +18,7 @@ from poqi_checker.question import Question
 from poqi_core.messages.prediction import Label
 from poqi_core.properties import Property
 
-Leaving: TypeAlias = tuple[Label | None, ...]
+type Leaving = tuple[Label | None, ...]
 """The results with which up to two nodes leave a view, sorted.
 
 Each entry is the label that a node has decided, or None if the node has rejected the primary.

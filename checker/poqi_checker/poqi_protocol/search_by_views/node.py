@@ -12,7 +12,7 @@ transition per message (``docs/design/search-by-views.md``).
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
-from typing import NamedTuple, TypeAlias, cast
+from typing import NamedTuple, cast
 
 from poqi_checker.budget import check_budget
 from poqi_checker.poqi_protocol.assumptions.added_messages import contents, message_of
@@ -102,7 +102,7 @@ class MessageArrival(NamedTuple):
     is_own: bool = False
 
 
-ViewEvent: TypeAlias = MessageArrival | Sample | TimeOut | CollectionClosed
+type ViewEvent = MessageArrival | Sample | TimeOut | CollectionClosed
 """An event at a node within a view.
 
 A message arrives, the node's own model classifies the sample, a timer expires, or the primary stops

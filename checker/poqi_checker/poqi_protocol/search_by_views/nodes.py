@@ -8,7 +8,6 @@ which two.
 from collections.abc import Iterable, Iterator, Mapping
 from dataclasses import dataclass
 from itertools import product
-from typing import TypeAlias
 
 from poqi_checker.budget import check_budget
 from poqi_checker.instance import Instance
@@ -25,14 +24,14 @@ from poqi_checker.poqi_protocol.search_by_views.view import (
 )
 from poqi_core.messages.prediction import Label
 
-Members: TypeAlias = tuple[tuple[int, ...], ...]
+type Members = tuple[tuple[int, ...], ...]
 """The numbers of the honest nodes in a view, by group, such as ``((0,), (1, 3), (2,))``.
 
 The first tuple contains the primary, or is empty if no honest primary takes part.  Each further
 tuple is a :class:`.Group` of interchangeable validators, such as those that predict label A.
 """
 
-_Assigned: TypeAlias = tuple[tuple[Options, int], ...]
+type _Assigned = tuple[tuple[Options, int], ...]
 """One pair ``(options, state)`` for each node in a group of interchangeable nodes.
 
 ``options`` says which labels the node can decide, and whether it can reject the primary.  ``state``

@@ -29,7 +29,7 @@ from collections.abc import Collection, Hashable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import lru_cache
 from itertools import combinations, product
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.budget import check_budget
 from poqi_checker.instance import Instance
@@ -61,7 +61,7 @@ class _MergedResults(NamedTuple):
     options: Mapping[int, Options]
 
 
-_Parts: TypeAlias = tuple[_MergedResults, ...]
+type _Parts = tuple[_MergedResults, ...]
 """The results of a view: one entry for each set of nodes that hear each other."""
 
 

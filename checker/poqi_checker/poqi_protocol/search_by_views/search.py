@@ -13,7 +13,7 @@ remembers up to one decision from an earlier view (``docs/design/search-by-views
 
 from collections.abc import Iterator
 from itertools import product
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.search_by_views.node import Leave
@@ -86,7 +86,7 @@ class _Parent(NamedTuple):
     decided_node: int | None
 
 
-Level: TypeAlias = dict[StateBetweenViews, _Parent | None]
+type Level = dict[StateBetweenViews, _Parent | None]
 """One level of the breadth-first search: state between views -> how it was reached."""
 
 

@@ -20,7 +20,7 @@ from dataclasses import dataclass
 from functools import cache
 from itertools import product
 from operator import itemgetter
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.budget import check_budget
 from poqi_checker.instance import Instance
@@ -72,7 +72,7 @@ class Situation:
     rank: int
 
 
-Situations: TypeAlias = tuple[Situation, ...]
+type Situations = tuple[Situation, ...]
 """The situation of each honest node between two views, in order of node number."""
 
 

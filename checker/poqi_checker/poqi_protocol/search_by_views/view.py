@@ -12,7 +12,7 @@ rules reduce the number of states:
 from collections.abc import Hashable, Iterator, Mapping
 from copy import copy
 from enum import Enum
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.budget import check_budget
 from poqi_checker.instance import QuestionError
@@ -62,10 +62,10 @@ class Participants(NamedTuple):
     labels: int
 
 
-Options: TypeAlias = frozenset[Leave | None]
+type Options = frozenset[Leave | None]
 """The ways in which one node can leave a view; None stands for staying in the view forever."""
 
-State: TypeAlias = tuple[tuple[int, ...], ...]
+type State = tuple[tuple[int, ...], ...]
 """The state of a view: the states of its honest nodes, as a tuple of tuples.
 
 The first tuple holds the primary's state, and is empty if no honest primary takes part.  Each

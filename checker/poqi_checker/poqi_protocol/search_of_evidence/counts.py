@@ -10,7 +10,6 @@ from collections.abc import Iterator, Sequence
 from fractions import Fraction
 from functools import cache, partial
 from itertools import combinations_with_replacement, product
-from typing import TypeAlias
 
 from poqi_checker.budget import check_budget
 from poqi_checker.instance import Instance, Pattern
@@ -29,7 +28,7 @@ from poqi_core.node.state import NodeState, initial
 from poqi_core.properties import EVERY_PROPERTY, Property
 from poqi_core.protocols.outcome_from_evidence import SampleOutcome, compute_outcome
 
-_Known: TypeAlias = dict[tuple[int, int, tuple[Label, ...]], list[SampleOutcome]]
+type _Known = dict[tuple[int, int, tuple[Label, ...]], list[SampleOutcome]]
 """``(sample, view, the sorted labels of some evidence)`` -> its outcomes; none if it is invalid."""
 
 

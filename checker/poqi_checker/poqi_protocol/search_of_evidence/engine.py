@@ -18,7 +18,6 @@ from collections.abc import Callable, Hashable, Iterable, Sequence
 from dataclasses import replace
 from functools import reduce
 from operator import or_
-from typing import TypeAlias
 
 from poqi_checker.budget import Budget, ExhaustedError, bounded_by, check_budget
 from poqi_checker.instance import Instance
@@ -50,10 +49,10 @@ SAMPLES_INTERACT = CausedByRules(
 _OUTCOMES = Facet.HISTORY | Facet.CONFLICTS | Facet.OUTCOMES | Facet.REWARDS
 """The parts of a node's record that can be computed from the evidence."""
 
-_Reached: TypeAlias = dict[tuple[NodeState, Record], tuple[SampleOutcome, ...]]
+type _Reached = dict[tuple[NodeState, Record], tuple[SampleOutcome, ...]]
 """A node's state and record after some samples -> outcomes that lead there."""
 
-KnownOutcomes: TypeAlias = dict[Hashable, dict[SampleOutcome, Evidence]]
+KnownOutcomes = dict[Hashable, dict[SampleOutcome, Evidence]]
 """All that decides the outcomes of a sample -> each of them, with some evidence that has it."""
 
 

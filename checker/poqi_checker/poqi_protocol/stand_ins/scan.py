@@ -26,7 +26,7 @@ from enum import Enum
 from functools import partial
 from traceback import walk_tb
 from types import CellType, CodeType, FrameType, FunctionType, ModuleType
-from typing import NamedTuple, NoReturn, TypeVar, cast
+from typing import NamedTuple, NoReturn, cast
 
 from poqi_checker.poqi_protocol.results.unreached_lines import watch_edited_lines
 from poqi_checker.poqi_protocol.results.verdicts import Status
@@ -34,8 +34,6 @@ from poqi_common import source
 from poqi_common.core_edits import edited_rules, read_shipped_digests
 from poqi_common.edited_lines import Follower, LineWatch, name_file
 from poqi_core.node.node_in_step import Node
-
-_StandIn = TypeVar("_StandIn")
 
 _TELLING = (type, id, operator.is_, operator.is_not, eval, exec, BaseException)
 """What tells two objects apart without asking them, runs hidden code, or catches a refusal."""
@@ -81,15 +79,15 @@ class UnsupportedError(BaseException):
         return f"{where}; {self.advice}" if self.advice else where
 
 
-def refuse_other_uses(
-    stand_in: type[_StandIn], status: Status, advise: Callable[[_StandIn], str] = lambda _: ""
+def refuse_other_uses[StandIn](
+    stand_in: type[StandIn], status: Status, advise: Callable[[StandIn], str] = lambda _: ""
 ) -> None:
     """Give a class each special method of numbers and tuples that it lacks, as a refusal.
 
     ``advise`` returns the advice for an object of the class.
     """
 
-    def refuse(self: _StandIn, *_: object) -> NoReturn:
+    def refuse(self: StandIn, *_: object) -> NoReturn:
         raise UnsupportedError(status, advice=advise(self))
 
     usual = {name for kind in (int, tuple) for name in dir(kind) if callable(getattr(kind, name))}

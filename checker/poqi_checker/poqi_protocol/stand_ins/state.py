@@ -1,19 +1,19 @@
 """A stand-in for a node's state, which holds no value and asks for each field that is read."""
 
 from collections.abc import Callable, Hashable, Iterable, Sequence
-from typing import NoReturn, TypeAlias, cast
+from typing import NoReturn, cast
 
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_checker.poqi_protocol.stand_ins.scan import UnsupportedError, refuse_other_uses
 from poqi_core.node.state import NodeState, ViewLog
 
-Flat: TypeAlias = tuple[Hashable, ...]
+type Flat = tuple[Hashable, ...]
 """The fields of a state, and then those of its log.  A field's index there is its *place*."""
 
-Reader: TypeAlias = Callable[[int], Hashable]
+type Reader = Callable[[int], Hashable]
 """A function that returns the field at a place."""
 
-Writes: TypeAlias = dict[int, Hashable]
+type Writes = dict[int, Hashable]
 """Place -> value, for the fields that a step has set."""
 
 _LOG, _SIZE = NodeState._fields.index("log"), len(NodeState._fields)

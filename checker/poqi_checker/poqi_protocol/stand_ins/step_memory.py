@@ -15,7 +15,7 @@ from collections.abc import Callable, Hashable, Iterable
 from contextlib import suppress
 from dataclasses import dataclass
 from functools import cache
-from typing import NamedTuple, TypeAlias, cast
+from typing import NamedTuple, cast
 
 from poqi_checker.budget import count_work
 from poqi_checker.poqi_protocol.results.cache import until_edited
@@ -39,10 +39,10 @@ from poqi_core.node.step_outputs import Output
 from poqi_core.step import step
 from poqi_traces.effects import results_in
 
-Code: TypeAlias = int
+type Code = int
 """The fields of a state as one number: each place has 32 bits for the number of its value."""
 
-Written: TypeAlias = tuple[Writes, tuple[Output, ...]]
+type Written = tuple[Writes, tuple[Output, ...]]
 """The fields that a step has set, and its outputs."""
 
 NODE, VIEW, SAMPLE, LOG = map(NodeState._fields.index, ("node", "view", "sample", "log"))

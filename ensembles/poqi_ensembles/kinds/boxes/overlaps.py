@@ -6,7 +6,7 @@ The *overlap* of two boxes is their intersection over their union (IoU).
 from collections.abc import Hashable, Iterator, Sequence
 from heapq import heapify, heappop, heappush
 from itertools import product
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -23,7 +23,7 @@ _MOST_MATCHES = 32
 _AT_ONCE = 64
 """Number of boxes that are compared with their neighbours in one step, which limits the memory."""
 
-_Edges: TypeAlias = NDArray[np.float64]
+type _Edges = NDArray[np.float64]
 
 
 class Boxes(NamedTuple):

@@ -4,7 +4,7 @@ from collections import Counter
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TypeAlias, cast
+from typing import cast
 
 import numpy as np
 from numpy.typing import NDArray
@@ -21,7 +21,7 @@ from poqi_ensembles.report.vote import vote_report
 _SHOWN = 10
 """Maximum number of boxes in the printed table."""
 
-Detections: TypeAlias = dict[str, NDArray[np.float64] | list[Hashable] | list[int] | list[bool]]
+type Detections = dict[str, NDArray[np.float64] | list[Hashable] | list[int] | list[bool]]
 """Boxes in one image, in torchvision's format.
 
 - ``boxes``: the left, top, right and bottom edges; shape (boxes, 4).

@@ -3,7 +3,7 @@
 from collections.abc import Callable
 from dataclasses import replace
 from time import perf_counter
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 
@@ -44,7 +44,7 @@ class SimulatedLabels(NamedTuple):
     log: SampleLog | None = None
 
 
-KeepsSamples: TypeAlias = Callable[[SimulatedLabels], object]
+type KeepsSamples = Callable[[SimulatedLabels], object]
 """A function that gets the labels and figures of each sample, of which a result has only sums."""
 
 

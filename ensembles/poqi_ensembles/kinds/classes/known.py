@@ -2,7 +2,6 @@
 
 from collections.abc import Hashable, Mapping, Sequence
 from pathlib import Path
-from typing import TypeAlias
 
 import numpy as np
 
@@ -16,9 +15,7 @@ from poqi_runner.votes import NodeAnswers, SparseVotes
 from poqi_runner.voting.known import KnownLabels
 from poqi_runner.voting.tally import part_of
 
-KnownAnswers: TypeAlias = (
-    Mapping[str, Hashable] | Mapping[int, Hashable] | Mapping[Hashable, Hashable]
-)
+type KnownAnswers = Mapping[str, Hashable] | Mapping[int, Hashable] | Mapping[Hashable, Hashable]
 """Name or position of a sample -> its true answer."""
 
 

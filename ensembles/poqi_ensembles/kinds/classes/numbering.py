@@ -9,7 +9,7 @@ from collections import Counter
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from difflib import get_close_matches
 from itertools import chain
-from typing import NamedTuple, TypeAlias, cast
+from typing import NamedTuple, cast
 from unicodedata import decomposition, normalize
 
 import numpy as np
@@ -25,10 +25,10 @@ from poqi_ensembles.reading.doubts import Doubt
 from poqi_ensembles.reading.spelling import are_consecutive_in_any_order, classes_of_labels
 from poqi_runner.errors import DataError, setting
 
-GivenClasses: TypeAlias = Iterable[Hashable] | Mapping[int, str] | Mapping[str, int]
+type GivenClasses = Iterable[Hashable] | Mapping[int, str] | Mapping[str, int]
 """Class names in order, or a model's ``id2label`` or ``label2id``."""
 
-_Said: TypeAlias = dict[str, Hashable]
+type _Said = dict[str, Hashable]
 """The distinct answers of one model: the text of each -> its value."""
 
 _MOST_WORDS = 3

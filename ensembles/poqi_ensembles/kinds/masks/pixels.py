@@ -11,7 +11,7 @@ from itertools import accumulate, pairwise
 from math import prod
 from pathlib import Path
 from statistics import median_low
-from typing import NamedTuple, TypeAlias, TypeVar
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
@@ -38,9 +38,7 @@ MOST_PIXELS = 1 << 29
 _ENDINGS = (".png", ".tif", ".tiff", ".bmp")
 """File extensions of lossless picture formats.  JPEG would alter the class numbers."""
 
-Shape: TypeAlias = tuple[int, ...]
-
-_Pixel = TypeVar("_Pixel", bound=np.int64 | np.float64 | np.bool_ | np.object_)
+type Shape = tuple[int, ...]
 
 
 class MaskAnswers(NamedTuple):
@@ -174,7 +172,9 @@ def read_masks(matched: MatchedAnswers, classes: Sequence[Hashable] = ()) -> Mas
     return MaskAnswers(without_ignored(answers), matched.samples, shapes)
 
 
-def split_pixels(pixels: NDArray[_Pixel], shapes: Sequence[Shape]) -> Iterator[NDArray[_Pixel]]:
+def split_pixels[Pixel: np.int64 | np.float64 | np.bool_ | np.object_](
+    pixels: NDArray[Pixel], shapes: Sequence[Shape]
+) -> Iterator[NDArray[Pixel]]:
     """Yield a view of each picture in an array that has the pixels of one after the other."""
     starts = pairwise(accumulate(map(prod, shapes), initial=0))
     for shape, (start, end) in zip(shapes, starts, strict=True):

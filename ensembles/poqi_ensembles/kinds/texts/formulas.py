@@ -10,10 +10,9 @@ import math
 import re
 from collections.abc import Callable, Mapping
 from fractions import Fraction
-from typing import TypeAlias
 from zlib import crc32
 
-_Value: TypeAlias = Fraction | complex
+type _Value = Fraction | complex
 """Value of a formula: exact as long as it is rational."""
 
 _LONGEST = 300

@@ -7,7 +7,7 @@ from collections import Counter, defaultdict
 from collections.abc import Hashable, Iterable, Mapping, Sequence
 from functools import cache, partial
 from itertools import chain
-from typing import NamedTuple, TypeAlias, cast
+from typing import NamedTuple, cast
 
 import numpy as np
 
@@ -31,7 +31,7 @@ from poqi_runner.voting.tally import Integers
 
 __all__ = ["compare", "read", "vote", "write"]
 
-_Column: TypeAlias = list[str | None]
+type _Column = list[str | None]
 """The answer for each question, or None."""
 
 

@@ -6,7 +6,7 @@ conclusion counts.  In doubt there is no answer.
 
 import re
 from collections.abc import Callable, Iterator, Mapping
-from typing import Literal, NamedTuple, TypeAlias
+from typing import Literal, NamedTuple
 
 from poqi_ensembles.kinds.texts.conclusions import (
     CUT,
@@ -24,7 +24,7 @@ from poqi_ensembles.kinds.texts.conclusions import (
 )
 from poqi_ensembles.kinds.texts.formulas import formula_key
 
-TextType: TypeAlias = Literal["letter", "yes-no", "number", "formula"]
+type TextType = Literal["letter", "yes-no", "number", "formula"]
 """What the texts are expected to state."""
 
 

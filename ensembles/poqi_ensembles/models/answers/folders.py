@@ -2,7 +2,6 @@
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from statistics import median
-from typing import TypeAlias
 
 import numpy as np
 
@@ -13,7 +12,7 @@ from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import DataError, setting
 from poqi_runner.provenance import Note
 
-Arrays: TypeAlias = Mapping[str, AnyArray]
+type Arrays = Mapping[str, AnyArray]
 
 
 def classes_of_folders(

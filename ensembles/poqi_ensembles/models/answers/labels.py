@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Collection, Hashable, Mapping, Sequence
 from contextlib import suppress
-from typing import TypeAlias, cast
+from typing import cast
 
 import numpy as np
 
@@ -12,7 +12,7 @@ from poqi_ensembles.reading.answers import usual
 from poqi_runner.arrays import AnyArray
 from poqi_runner.provenance import Note
 
-Arrays: TypeAlias = Mapping[str, AnyArray]
+type Arrays = Mapping[str, AnyArray]
 
 _TRUTH_VALUES = {"false": False, "true": True, "0": False, "1": True}
 

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from typing import NamedTuple, TypeAlias, TypeVar, cast
+from typing import NamedTuple, cast
 
 import numpy as np
 
@@ -37,9 +37,7 @@ from poqi_ensembles.models.model import (
 )
 from poqi_ensembles.models.networks.forward import ForwardSignature
 
-Checked = TypeVar("Checked")
-
-_Way: TypeAlias = Callable[[NetworkCall], NetworkCall]
+type _Way = Callable[[NetworkCall], NetworkCall]
 """Chooses the arguments of a call among all that a loop can pass."""
 
 _WAYS_OF_A_FUNCTION: Sequence[_Way] = (
@@ -222,7 +220,7 @@ class InputForms:
         values = self._parts.pick_values(position, self._spare)
         return {key: as_tensor_values(value) for key, value in values.items()}
 
-    def answer(self, request: CallInputs, check: Callable[[object], Checked]) -> Checked:
+    def answer[Checked](self, request: CallInputs, check: Callable[[object], Checked]) -> Checked:
         """Call the model, and return what ``check`` makes of its answer."""
         if self.answered is not None:
             return check(self.answered.call(request))

@@ -11,7 +11,7 @@ import json
 from collections.abc import Mapping, Sequence
 from math import isnan
 from pathlib import Path
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 from zipfile import BadZipFile
 
 import numpy as np
@@ -47,7 +47,7 @@ class ScoreRow(NamedTuple):
     classes: tuple[str, ...] = ()
 
 
-Said: TypeAlias = ScoreRow | str | float | None
+type Said = ScoreRow | str | float | None
 """What a model has said about one input; None if it abstains."""
 
 

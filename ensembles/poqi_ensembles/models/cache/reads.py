@@ -20,14 +20,11 @@ from itertools import islice, product
 from pathlib import Path
 from stat import S_ISDIR, S_ISREG
 from types import FrameType
-from typing import Concatenate, ParamSpec, TypeVar
+from typing import Concatenate
 
 import psutil
 
 from poqi_runner.provenance import Json, Note, digest
-
-_P = ParamSpec("_P")
-_R = TypeVar("_R")
 
 _HASHED = 1 << 28
 """Size in bytes up to which a file whose times differ is compared by its content."""
@@ -263,11 +260,11 @@ def _note_reaching_out() -> None:
         reads.has_reached_out = True
 
 
-def _watched(send: Callable[Concatenate[socket.socket, _P], _R]) -> object:
+def _watched[**P, R](send: Callable[Concatenate[socket.socket, P], R]) -> object:
     """Wrap a socket's method; the use of a connection that was kept open has no audit event."""
 
     @wraps(send)
-    def watched(own: socket.socket, /, *given: _P.args, **named: _P.kwargs) -> _R:
+    def watched(own: socket.socket, /, *given: P.args, **named: P.kwargs) -> R:
         if _watchers and own.family in (socket.AF_INET, socket.AF_INET6):
             _note_reaching_out()
         return send(own, *given, **named)

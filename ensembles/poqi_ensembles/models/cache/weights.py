@@ -10,7 +10,6 @@ from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
 from functools import cached_property
 from pathlib import Path
-from typing import TypeAlias
 from zipfile import BadZipFile, ZipFile
 
 from poqi_ensembles.models.cache.reads import is_installed
@@ -48,7 +47,7 @@ _WITHOUT_WEIGHTS = {".git", ".hg", "__pycache__", "node_modules", "site-packages
 _MOST_ENTRIES = 200_000
 """Number of files below a folder up to which it is searched."""
 
-_Status: TypeAlias = tuple[int, int, int]
+type _Status = tuple[int, int, int]
 """Size of a file, and its two times of change."""
 
 

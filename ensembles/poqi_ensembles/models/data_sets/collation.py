@@ -11,7 +11,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 from os import PathLike
-from typing import NamedTuple, TypeAlias, cast
+from typing import NamedTuple, cast
 
 import numpy as np
 
@@ -19,7 +19,7 @@ from poqi_ensembles.formats.frames import without_tensors
 from poqi_ensembles.models.images.pictures import with_pixels
 from poqi_runner.errors import DataError
 
-Arguments: TypeAlias = tuple[object, ...]
+type Arguments = tuple[object, ...]
 
 _SINGLE_OR_LESS = ("torch.float32", "torch.float16", "torch.bfloat16")
 

@@ -1,7 +1,7 @@
 """Which part of a data set's items has their true labels.  If two could have them, none does."""
 
 from collections.abc import Mapping, Sequence
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_common.words import joined
 from poqi_ensembles.models.data_sets.items import (
@@ -13,7 +13,7 @@ from poqi_ensembles.models.data_sets.items import (
 from poqi_ensembles.models.data_sets.parts import ItemPart, has_numbers
 from poqi_runner.errors import setting
 
-LabelColumns: TypeAlias = Mapping[ItemPart, Sequence[object]]
+type LabelColumns = Mapping[ItemPart, Sequence[object]]
 """Each part that stands where a label can stand -> its value for each input."""
 
 

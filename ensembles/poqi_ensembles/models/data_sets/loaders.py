@@ -7,7 +7,7 @@ from copy import copy
 from functools import partial
 from itertools import islice, pairwise
 from operator import index
-from typing import NamedTuple, Protocol, SupportsIndex, TypeAlias, TypeGuard, cast
+from typing import NamedTuple, Protocol, SupportsIndex, TypeGuard, cast
 
 from poqi_ensembles.models.data_sets.collation import is_array
 from poqi_ensembles.models.data_sets.items import Item, item_of
@@ -166,7 +166,7 @@ class _FetchedList(NamedTuple):
     are_alike: bool
 
 
-_Step: TypeAlias = list[Item] | OwnBatch | _FetchedList
+type _Step = list[Item] | OwnBatch | _FetchedList
 
 
 class _Collation(NamedTuple):

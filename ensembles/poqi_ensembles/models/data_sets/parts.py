@@ -7,7 +7,7 @@ network whose ``forward`` names its key.
 import re
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 import numpy as np
 
@@ -39,7 +39,7 @@ class ItemPart:
         return role_by_name(self.key) in TRUE_ROLES
 
 
-PartValues: TypeAlias = Mapping[ItemPart, object]
+type PartValues = Mapping[ItemPart, object]
 """Some parts of one item or batch, with their values."""
 
 

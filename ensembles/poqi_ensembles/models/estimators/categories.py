@@ -8,7 +8,7 @@ import json
 from collections.abc import Collection, Hashable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from itertools import pairwise
-from typing import NamedTuple, Protocol, TypeAlias, cast
+from typing import NamedTuple, Protocol, cast
 from weakref import WeakKeyDictionary
 
 import numpy as np
@@ -50,7 +50,7 @@ class _Source(NamedTuple):
     is_direct: bool = False
 
 
-_Sources: TypeAlias = list[_Source] | None
+type _Sources = list[_Source] | None
 """The source of each input of a step; None if they are unknown."""
 
 

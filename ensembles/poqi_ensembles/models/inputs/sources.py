@@ -4,7 +4,7 @@ import os
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
-from typing import TYPE_CHECKING, TypeAlias, cast
+from typing import TYPE_CHECKING, cast
 
 import numpy as np
 
@@ -42,7 +42,7 @@ if TYPE_CHECKING:
     from poqi_ensembles.models.tabular.frames import InputFrame
 
 
-GivenInputs: TypeAlias = str | os.PathLike[str] | Iterable[object]
+type GivenInputs = str | os.PathLike[str] | Iterable[object]
 """A folder or a file; or a list, an array, a table, a sparse matrix, a dict, or a data set."""
 
 

@@ -4,7 +4,7 @@ from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from typing import TypeAlias, cast
+from typing import cast
 
 import numpy as np
 from numpy.typing import NDArray
@@ -24,7 +24,7 @@ NUMPY_TYPES = {
 }
 """NumPy type for each number type of the Open Inference Protocol."""
 
-TensorValues: TypeAlias = Inputs | NDArray[np.str_]
+type TensorValues = Inputs | NDArray[np.str_]
 """Values of a model's input or output tensor; the first axis is the batch axis."""
 
 
@@ -37,7 +37,7 @@ class Tensor:
     shape: tuple[int, ...] = ()
 
 
-Feed: TypeAlias = Sequence[tuple[TensorValues, Tensor]]
+type Feed = Sequence[tuple[TensorValues, Tensor]]
 """The values for each input tensor of a model."""
 
 

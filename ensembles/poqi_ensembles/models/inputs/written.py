@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from decimal import Decimal
 from pathlib import Path
-from typing import TypeAlias, cast
+from typing import cast
 
 from poqi_ensembles.formats.arrow import SOURCES
 from poqi_ensembles.formats.registry import ending_of, table_in
@@ -14,7 +14,7 @@ from poqi_ensembles.models.inputs.files import text_in
 from poqi_ensembles.models.inputs.prompts import WrittenValue
 from poqi_runner.errors import DataError
 
-Rows: TypeAlias = Sequence[Mapping[str, object]]
+type Rows = Sequence[Mapping[str, object]]
 
 JSON = (".json", ".jsonl", ".ndjson")
 """Endings of files whose records are read by :func:`written_records`."""

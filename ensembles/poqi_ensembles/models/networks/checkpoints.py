@@ -5,7 +5,7 @@ from collections import OrderedDict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from pathlib import Path
 from pickle import UnpicklingError
-from typing import TYPE_CHECKING, NamedTuple, TypeAlias, cast
+from typing import TYPE_CHECKING, NamedTuple, cast
 from zipfile import ZipFile, is_zipfile
 
 from poqi_common.words import listed
@@ -17,7 +17,7 @@ from poqi_runner.errors import ForeignObjectError, naming_lack_of_memory
 if TYPE_CHECKING:
     import torch
 
-Weights: TypeAlias = Mapping[str, "torch.Tensor"]
+type Weights = Mapping[str, "torch.Tensor"]
 
 _IN_A_CHECKPOINT = ("state_dict", "model_state_dict", "model_state", "model", "net")
 """Keys under which training scripts save the weights beside other things."""

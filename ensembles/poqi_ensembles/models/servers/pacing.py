@@ -11,7 +11,6 @@ from math import ceil
 from queue import SimpleQueue
 from threading import Lock, Thread
 from time import monotonic, sleep
-from typing import TypeVar
 
 from poqi_ensembles.models.model import UnansweredError
 
@@ -20,9 +19,6 @@ AT_ONCE = 8
 
 _HOPELESS = 2
 """Number of requests in a row that must fail alone before no other is repeated alone."""
-
-_Item = TypeVar("_Item")
-_Returned = TypeVar("_Returned")
 
 
 class OverloadedError(UnansweredError):
@@ -97,15 +93,15 @@ class Pacer:
         self._last_reply = 0.0
         self._pause = RequestedPause()
 
-    def each(
-        self, send: Callable[[_Item, Deadline], _Returned], items: Sequence[_Item]
-    ) -> list[_Returned | OverloadedError]:
+    def each[Item, Returned](
+        self, send: Callable[[Item, Deadline], Returned], items: Sequence[Item]
+    ) -> list[Returned | OverloadedError]:
         """Send a request for each item, and return its reply, or that the server was overloaded."""
         if self._is_per_batch:
             deadline = Deadline(self._seconds, pause=self._pause)
             return in_threads(lambda one: self._tried(send, one, deadline), items, self._at_once)
         waiting = deque(enumerate(items))
-        replies: dict[int, _Returned | OverloadedError] = {}
+        replies: dict[int, Returned | OverloadedError] = {}
         for position, reply in self.stream(send, lambda _: waiting.popleft() if waiting else None):
             replies[position] = reply
             if isinstance(reply, OverloadedError):  # The others would fare no better.
@@ -113,27 +109,27 @@ class Pacer:
                 waiting.clear()
         return [replies[position] for position in range(len(items))]
 
-    def stream(
+    def stream[Item, Returned](
         self,
-        send: Callable[[_Item, Deadline], _Returned],
-        take: Callable[[int], tuple[int, _Item] | None],
-    ) -> Iterator[tuple[int, _Returned | OverloadedError]]:
+        send: Callable[[Item, Deadline], Returned],
+        take: Callable[[int], tuple[int, Item] | None],
+    ) -> Iterator[tuple[int, Returned | OverloadedError]]:
         """Keep requests under way, and yield each reply with its item's number as it arrives.
 
         Whenever there is room for a request, ``take`` is told how many are under way, and gives a
         numbered item, or None.  The stream ends if it gives None while none is under way.
         """
-        done: SimpleQueue[tuple[int, _Returned | OverloadedError] | BaseException] = SimpleQueue()
+        done: SimpleQueue[tuple[int, Returned | OverloadedError] | BaseException] = SimpleQueue()
 
-        def work(number: int, item: _Item) -> None:
+        def work(number: int, item: Item) -> None:
             deadline = Deadline(self._seconds, lambda: self._last_reply, self._at_once, self._pause)
             try:
                 done.put((number, self._tried(send, item, deadline)))
             except BaseException as error:
                 done.put(error)
 
-        under_way: dict[int, _Item] = {}
-        crowded_out: list[tuple[int, _Item, OverloadedError]] = []
+        under_way: dict[int, Item] = {}
+        crowded_out: list[tuple[int, Item, OverloadedError]] = []
         is_crowded = False
         while True:
             while len(under_way) < self._at_once and not crowded_out:
@@ -157,11 +153,11 @@ class Pacer:
                 yield from self._one_by_one(send, crowded_out)
                 crowded_out.clear()
 
-    def _one_by_one(
+    def _one_by_one[Item, Returned](
         self,
-        send: Callable[[_Item, Deadline], _Returned],
-        failed: Sequence[tuple[int, _Item, OverloadedError]],
-    ) -> Iterator[tuple[int, _Returned | OverloadedError]]:
+        send: Callable[[Item, Deadline], Returned],
+        failed: Sequence[tuple[int, Item, OverloadedError]],
+    ) -> Iterator[tuple[int, Returned | OverloadedError]]:
         """Repeat requests that have failed beside others.  If that helps, fewer go at once."""
         in_a_row, has_helped = 0, False
         for number, item, error in failed:
@@ -175,9 +171,9 @@ class Pacer:
         if has_helped:
             self._at_once = max(self._at_once // 2, 1)
 
-    def _tried(
-        self, send: Callable[[_Item, Deadline], _Returned], item: _Item, deadline: Deadline
-    ) -> _Returned | OverloadedError:
+    def _tried[Item, Returned](
+        self, send: Callable[[Item, Deadline], Returned], item: Item, deadline: Deadline
+    ) -> Returned | OverloadedError:
         try:
             reply = send(item, deadline)
         except OverloadedError as error:
@@ -186,9 +182,9 @@ class Pacer:
         return reply
 
 
-def in_threads(
-    call: Callable[[_Item], _Returned], items: Sequence[_Item], at_once: int = AT_ONCE
-) -> list[_Returned]:
+def in_threads[Item, Returned](
+    call: Callable[[Item], Returned], items: Sequence[Item], at_once: int = AT_ONCE
+) -> list[Returned]:
     """Call a function for each item, several at once.
 
     Unlike with an executor, neither Ctrl-C nor the end of the program waits for a slow server.
@@ -197,7 +193,7 @@ def in_threads(
         Exception: the first that a call has raised; no further call begins.
     """
     waiting = [*enumerate(items)][::-1]
-    done: SimpleQueue[tuple[int, _Returned] | BaseException] = SimpleQueue()
+    done: SimpleQueue[tuple[int, Returned] | BaseException] = SimpleQueue()
 
     def work() -> None:
         with suppress(IndexError):
@@ -208,7 +204,7 @@ def in_threads(
                 except BaseException as error:
                     done.put(error)
 
-    results: dict[int, _Returned] = {}
+    results: dict[int, Returned] = {}
     try:
         for _ in items[:at_once]:
             Thread(target=work, daemon=True).start()

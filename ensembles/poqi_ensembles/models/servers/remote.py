@@ -8,7 +8,7 @@ floats, and takes five times as long.
 import json
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import asdict
-from typing import TypeVar, cast
+from typing import cast
 
 import numpy as np
 from msgspec import Struct, convert
@@ -32,8 +32,6 @@ _JSON_LENGTH = "Inference-Header-Content-Length"
 """HTTP header that gives the length of a body's JSON part when binary data follows it."""
 
 _METADATA_SECONDS = 30.0
-
-Metadata = TypeVar("Metadata")
 
 
 class _Parameters(Struct):
@@ -117,7 +115,7 @@ class ServedModel(TensorModel):
         """The fields that the model takes from a record, as far as they are known yet."""
         return features_of(self._model.inputs if self._model else (), self._address)
 
-    def _optional(self, address: str, kind: type[Metadata]) -> Metadata:
+    def _optional[Metadata](self, address: str, kind: type[Metadata]) -> Metadata:
         """Fetch metadata that not every server offers; return defaults if it is unavailable."""
         try:
             return convert(self._fetch(address), kind, strict=False)

@@ -11,7 +11,7 @@ from dataclasses import dataclass, field, replace
 from functools import cache, cached_property
 from io import StringIO
 from math import nan
-from typing import Self, TypeAlias, cast
+from typing import Self, cast
 
 import numpy as np
 import pandas
@@ -22,7 +22,7 @@ from poqi_ensembles.models.tabular.columns import ColumnFinder
 from poqi_ensembles.models.tabular.rows import hashes_of, marshalled, repeated, side_by_side
 from poqi_runner.arrays import AnyArray
 
-Cells: TypeAlias = Mapping[str, Sequence[object]]
+type Cells = Mapping[str, Sequence[object]]
 """Name of each column -> its cells, as PoQI has read them."""
 
 _PLAIN = {str, int, float, bool, type(None)}

@@ -5,7 +5,7 @@ counterexamples.  Review the diff before you commit it.
 """
 
 import os
-from collections.abc import Callable
+from collections.abc import Callable, Hashable
 from math import comb
 from pathlib import Path
 from typing import NamedTuple, Protocol
@@ -14,7 +14,7 @@ import pytest
 
 from poqi_checker.budget import Budget
 from poqi_checker.model import ENGINES, EngineError, Findings, Model
-from poqi_checker.system import Event, Message, Outcome, Shown, State, System
+from poqi_checker.system import Outcome, System
 from poqi_custom.examples import paxos, pbft, reliable_broadcast, two_phase_commit
 from poqi_custom.examples.paxos import Paxos
 from poqi_custom.examples.pbft import Pbft
@@ -98,7 +98,12 @@ def test_every_engine_finds_that_it_holds(model: Callable[[], Checkable]) -> Non
     assert found["reduced"].states <= found["plain"].states
 
 
-def assert_a_plain_search_agrees(
+def assert_a_plain_search_agrees[
+    State: Hashable,
+    Event: Hashable,
+    Message: Hashable,
+    Shown: Hashable,
+](
     model: Model[State, Event, Message, Shown, frozenset[Shown]],
 ) -> None:
     plain = PlainExplorer(model.system, model.observer)
@@ -201,7 +206,9 @@ def test_more_faulty_processes_than_are_tolerated_break_what_is_promised() -> No
     assert found.verdict.value == "violated"
 
 
-def assert_keeps_the_laws(system: System[State, Event, Message, Shown]) -> None:
+def assert_keeps_the_laws[State: Hashable, Event: Hashable, Message: Hashable, Shown: Hashable](
+    system: System[State, Event, Message, Shown],
+) -> None:
     """Check what the engines assume about a protocol.
 
     Steps are deterministic.  No event needs a message that the process itself has sent.  An enabled

@@ -12,7 +12,7 @@ from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from itertools import combinations
 from operator import add
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from poqi_checker.system import Ignored, Outcome, System
 from poqi_cluster.history import ledger
@@ -52,7 +52,7 @@ class RecordingMembers(ChangingMembers):
         return outcome._replace(shown=outcome.shown._replace(evidence=str(record)))
 
 
-Entries: TypeAlias = tuple[str, ...]
+type Entries = tuple[str, ...]
 """A hash without collisions: the names of the entries that were hashed, in their order."""
 
 _HASHING = Hashing[Entries](lambda leaf: leaf.body, add)
@@ -98,7 +98,7 @@ class HeadSignature(NamedTuple):
         return f"its signature on [{', '.join(self.head.root)}] of the {self.head.origin} history"
 
 
-Message: TypeAlias = HeadSignature | Leaf[Entries]
+type Message = HeadSignature | Leaf[Entries]
 """A signature on a head, or the commits of a quorum for a decision."""
 
 
@@ -125,7 +125,7 @@ class Fetching:
     is_honest: bool
 
 
-Event: TypeAlias = Deciding | Restarting | Fetching
+type Event = Deciding | Restarting | Fetching
 
 
 class SignedHeads(NamedTuple):
@@ -374,7 +374,7 @@ def _covered(
             yield offer._replace(base=_tree(_names(leaves[:begin])))
 
 
-_Signatures: TypeAlias = Mapping[HeadSignature, tuple[Message, ...]]
+type _Signatures = Mapping[HeadSignature, tuple[Message, ...]]
 """Signature -> the messages that must have been sent for it; none if a node signs as it starts."""
 
 

@@ -23,7 +23,7 @@ from copy import deepcopy
 from functools import lru_cache
 from itertools import product
 from types import MappingProxyType, MethodType
-from typing import Any, ClassVar, NamedTuple, TypeAlias
+from typing import Any, ClassVar, NamedTuple
 
 import networkx as nx
 
@@ -144,9 +144,9 @@ class Local(NamedTuple):
     log: tuple[Any, ...] = ()
 
 
-World: TypeAlias = tuple[Local, ...]
+type World = tuple[Local, ...]
 """A global state: the state of each process that does not lie."""
-Step: TypeAlias = tuple[Any, bool, Local]
+type Step = tuple[Any, bool, Local]
 """A possible step: ``(event, fair, state of the process after the event)``.
 
 A *fair* event cannot be postponed forever while it could change the state.
