@@ -24,6 +24,14 @@ def output_of(capsys: Capture, *arguments: str) -> str:
     return capsys.readouterr().out
 
 
+@pytest.mark.parametrize("option", ["--help", "--help-all"])
+def test_the_help_is_the_same_where_colours_are_on(option: str, capsys, monkeypatch) -> None:
+    monkeypatch.setenv("PYTHON_COLORS", "0")
+    in_a_pipe = output_of(capsys, "evaluate", option)
+    monkeypatch.setenv("PYTHON_COLORS", "1")
+    assert re.sub(r"\x1b\[[\d;]*m", "", output_of(capsys, "evaluate", option)) == in_a_pipe
+
+
 OPERATING = "add approve backup create keygen move prove recover remove replace rotate start"
 """Commands of ``poqi cluster`` that are for operators, and have no JSON output."""
 
