@@ -88,33 +88,32 @@ def test_the_default_run_imports_no_file_of_slow_tests(tmp_path: Path, words: li
 PYTHON_OF_CI = """\
 #!/bin/sh
 echo "$*" >>calls
+echo "3 tests/core/test_a.py::test_it" >>"$POQI_TEST_TIMES"
+echo "1 tests/commands/cluster/test_b.py::test_it" >>"$POQI_TEST_TIMES"
 case "$*" in *"$FAILING"*) echo "FAILED tests/test_a.py::test_it"; exit 1;; esac
-for seconds in $(seq 40); do echo "$seconds.00s call     tests/test_a.py::test_$seconds"; done
 """
 
 
 @pytest.mark.slow  # Starts other programs.
-@pytest.mark.parametrize(
-    "failing",
-    ["nothing", "-n 1 tests/extensions/cluster", "-n 1 tests/extensions/custom", "--ignore"],
-)
+@pytest.mark.parametrize("failing", ["nothing", "-n 1 tests/extensions", "--ignore"])
 def test_ci_runs_all_stages_and_fails_at_the_end(failing: str, tmp_path: Path) -> None:
     """Stand-ins take the place of Python and of all that the script would install."""
     shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
+    (tmp_path / "tests").symlink_to(ROOT / "tests")
     (tmp_path / "README.md").write_text("<!-- tests -->\n```sh\ntrue && true\n```\n")
     (programs := tmp_path / ".venv" / "bin").mkdir(parents=True)
-    scripts = dict.fromkeys(("apt-get", "sudo", "promtool"), "#!/bin/sh\n")
-    scripts |= {"python": PYTHON_OF_CI, "python3": "#!/bin/sh\necho --enable-optimizations\n"}
-    for name, script in scripts.items():
+    scripts = dict.fromkeys(("apt-get", "sudo", "promtool", "uv"), "#!/bin/sh\n")
+    for name, script in (scripts | {"python": PYTHON_OF_CI}).items():
         (programs / name).write_text(script)
         (programs / name).chmod(0o755)
+    (programs / "python3").symlink_to(sys.executable)
     variables = os.environ | {"PATH": f"{programs}:{os.environ['PATH']}", "FAILING": failing}
-    command = ["bash", ".ci/run", "readme", "cluster", "custom", "slow"]
+    command = ["bash", ".ci/run", "readme", "extensions", "slow"]
     ran = subprocess.run(command, cwd=tmp_path, env=variables, capture_output=True, text=True)
-    assert len((tmp_path / "calls").read_text().splitlines()) == 3
+    assert len((tmp_path / "calls").read_text().splitlines()) == 2
     assert ran.returncode == ran.stderr.count("FAILED tests/test_a.py") == (failing != "nothing")
-    longest = ran.stdout.split("+ the 30 longest tests\n")[1].split("+ the stages")[0].splitlines()
-    assert (len(longest), longest[0]) == (30, "40.00s call     tests/test_a.py::test_40")
+    shares = re.findall(r"^ +(\d+) s +(\d+)%  (\w+)$", ran.stdout, re.M)
+    assert shares == [("6", "75", "core"), ("2", "25", "extensions")]
 
 
 def test_the_workflow_has_a_job_for_each_stage() -> None:
