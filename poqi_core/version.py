@@ -7,7 +7,7 @@ without a format number has format 1.
 
 from collections.abc import Mapping
 
-__version__ = "0.23.0"
+__version__ = "0.24.0"
 
 BEHAVIOUR = 3
 """The version of the protocol's rules, counted from 1.

@@ -21,7 +21,7 @@ from poqi_core.properties import EVERY_PROPERTY, property_named
 from poqi_core.readings import HARDENED, LITERAL, PAPER
 
 HERE = Path(__file__).parent
-LAST_RELEASE = "10afb1c85"
+LAST_RELEASE = "cfdde7f9d"
 
 
 def read_archives(pattern: str) -> dict[tuple[str, str], bytes]:

@@ -17,7 +17,7 @@ from poqi_cluster.config import read_node
 from poqi_cluster.models.worker import ModelProcess
 from poqi_cluster.node.loop import ClusterNode
 
-LAST_RELEASE = "10afb1c85"
+LAST_RELEASE = "cfdde7f9d"
 """The commit from which a cluster must upgrade node by node."""
 
 
