@@ -3,13 +3,11 @@
 python docs/reference.py
 """
 
-import argparse
 import ast
 import inspect
 import re
 from collections import defaultdict
 from collections.abc import Callable, Iterator
-from copy import copy
 from functools import cache, partial
 from importlib import import_module
 from itertools import pairwise
@@ -81,15 +79,6 @@ _FURTHER_EXAMPLES = re.compile(r"^([Ee]xamples:\n(?:  .*\n){2})(?:  .*\n)+", re.
 """Pattern for the examples of a command if there are more than two; the guides have such ones."""
 
 
-class _SameFormatter(_Formatter):
-    """The same help in every Python; before 3.13, each spelling of an option repeats its value."""
-
-    def _format_action_invocation(self, action: argparse.Action) -> str:
-        last = copy(action)
-        last.option_strings = action.option_strings[-1:]
-        return ", ".join([*action.option_strings[:-1], super()._format_action_invocation(last)])
-
-
 def commands(of_cluster: bool) -> str:
     """Return the page that has the help of the cluster's commands, or of all others."""
     parts = [
@@ -106,7 +95,7 @@ def commands(of_cluster: bool) -> str:
             continue
         module = module_of(name)
         parser = Parser(f"poqi {name}", module.__doc__ or "", 100)
-        parser.formatter_class = lambda prog: _SameFormatter(prog, 2, 30, 100)
+        parser.formatter_class = lambda prog: _Formatter(prog, 2, 30, 100)
         module.configure(parser)
         shown = _without_repeats(parser.format_whole_help(), name, first_with)
         if name != "cluster approve":  # Its text explains each example.

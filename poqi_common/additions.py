@@ -6,7 +6,7 @@ import json
 import re
 import sys
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from itertools import islice
+from itertools import batched
 from zipfile import BadZipFile, ZipFile
 
 from poqi_common.file_kinds import (
@@ -195,7 +195,7 @@ def _read_csv(text: str) -> _Table:
         names = next(rows)
         table: dict[str, list[str]] = {name: [] for name in names}
         # Few rows at a time, and one copy of equal cells: a table can have millions of rows.
-        while some := [*islice(rows, 100)]:
+        for some in batched(rows, 100, strict=False):
             # This fails for two columns of one name too.
             for column, cells in zip(table.values(), zip(*some, strict=True), strict=True):
                 column.extend(map(sys.intern, cells))

@@ -52,18 +52,19 @@ class FileMemoryError(MemoryError):
 
 
 _EXTRAS = {
-    "cluster": "aiohappyeyeballs>=2.3 aiohttp>=3.10 cryptography>=42 httpx2>=2.19 "
-    "msgspec>=0.18 pillow>=10 pynacl>=1.5 tenacity>=8.3 uvloop>=0.19",
-    "dask": "distributed>=2024.8",
-    "experiments": "matplotlib>=3.10 pandas>=2",
-    "fast": "numba>=0.59",
-    "hf": "pillow>=10.0.1 timm>=1.0.23 torch>=2.6 torchvision>=0.21 transformers>=5",
-    "models": "httpx2>=2.19 joblib>=1.3 msgspec>=0.18 onnxruntime>=1.17 pillow>=10 tenacity>=8.3",
+    "cluster": "aiohappyeyeballs>=2.3 aiohttp>=3.13 cryptography>=46 httpx2>=2.19 "
+    "msgspec>=0.20 pillow>=11.3 pynacl>=1.6 tenacity>=8.3 uvloop>=0.22.1",
+    "dask": "distributed>=2026.1",
+    "experiments": "matplotlib>=3.10.5 pandas>=2.3.3",
+    "fast": "numba>=0.63",
+    "hf": "pillow>=11.3 timm>=1.0.23 torch>=2.10 torchvision>=0.25 transformers>=5",
+    "models": "httpx2>=2.19 joblib>=1.5.2 msgspec>=0.20 onnxruntime>=1.24.1 "
+    "pillow>=11.3 tenacity>=8.3",
     "pictures": "resvg-py>=0.5",
-    "runner": "safetensors>=0.4.3 scipy>=1.10 torch>=2.6 torchvision>=0.21",
-    "safetensors": "ml-dtypes>=0.4 safetensors>=0.6",
-    "tables": "pyarrow>=14 python-calamine>=0.3",
-    "torch": "torch>=2.6",
+    "runner": "safetensors>=0.6 scipy>=1.16.1 torch>=2.10 torchvision>=0.25",
+    "safetensors": "ml-dtypes>=0.5.3 safetensors>=0.6",
+    "tables": "pyarrow>=22 python-calamine>=0.12",
+    "torch": "torch>=2.10",
 }
 """Extra -> its requirements; a test compares them with ``pyproject.toml``."""
 

@@ -3,6 +3,7 @@
 A container or a batch system often allows less than the machine has.
 """
 
+import os
 from collections.abc import Iterator
 from contextlib import suppress
 from math import ceil
@@ -22,10 +23,7 @@ _MEMORY_FILES = (
 
 def cores() -> int:
     """Return the number of cores that this process may use."""
-    try:
-        allowed = len(psutil.Process().cpu_affinity())
-    except AttributeError:  # macOS has no such function, and lets every process use every core.
-        allowed = psutil.cpu_count() or 1
+    allowed = os.process_cpu_count() or 1
     quotas = [*_limits("cpu.max"), *_limits("cpu.cfs_quota_us", "cpu.cfs_period_us")]
     return min([allowed, *(ceil(quota / period) for quota, period in quotas if quota > 0)])
 

@@ -1,8 +1,8 @@
 """Trace many short blocks, of which few run any code of interest.
 
-From Python 3.12 on, each ``sys.settrace`` makes the interpreter instrument all running code anew,
-which takes longer than a step of the protocol.  So ``sys.monitoring`` reports the calls there, and
-the tracer is set only once it asks for the lines of one.
+Each ``sys.settrace`` makes the interpreter instrument all running code anew, which takes longer
+than a step of the protocol.  So ``sys.monitoring`` reports the calls, and the tracer is set only
+once it asks for the lines of one.
 """
 
 import atexit
@@ -64,8 +64,7 @@ class _CallMonitor:
             self._lock.release()
 
 
-_IS_FREE = sys.version_info >= (3, 12) and sys.monitoring.get_tool(_TOOL) is None
-_MONITOR = _CallMonitor() if _IS_FREE else None
+_MONITOR = _CallMonitor() if sys.monitoring.get_tool(_TOOL) is None else None
 
 
 @contextmanager

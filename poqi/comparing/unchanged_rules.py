@@ -83,8 +83,6 @@ def extract_unchanged_rules(named: str | None) -> Iterator[Sequence[Path]]:
         raise CommandError(f"git cannot give the files of {since}: {said}")
     with temporary_folder() as folder:
         with tarfile.open(fileobj=io.BytesIO(archive.stdout)) as files:
-            # Filters came with Python 3.11.4; before, the user's own commit is taken as it is.
-            files.extraction_filter = getattr(tarfile, "data_filter", None)
             files.extractall(folder, filter(_is_of_package, files))
         yield [folder / package for package in _PACKAGES]
 

@@ -14,9 +14,9 @@ The result is about the rule applied to one sample at a time.  For speed the rul
 one call, from which it could learn.  So the closest cases are decided again, each in its own call.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
-from itertools import combinations, islice, product
+from itertools import batched, combinations, islice, product
 from math import comb
 from typing import NamedTuple
 
@@ -203,7 +203,7 @@ class Enumeration:
         """Yield every case of every column in batches, with the true labels in the last row."""
         for part in self._split(table):
             remaining = ((*case, _HONEST) for case in self._list_cases(liars))
-            while cases := list(islice(remaining, self._batch // part.shape[1])):
+            for cases in batched(remaining, self._batch // part.shape[1], strict=False):
                 yield _apply_cases(cases, part).reshape(len(part), -1)
 
     def _keep_closest(self, batches: Iterator[Integers], most: int) -> Integers:
@@ -240,7 +240,7 @@ class Enumeration:
                 yield from product(*(entries.get(model, (_HONEST,)) for model in models))
 
 
-def _apply_cases(cases: list[tuple[int, ...]], votes: Integers) -> Integers:
+def _apply_cases(cases: Sequence[tuple[int, ...]], votes: Integers) -> Integers:
     """Return the evidence in each case for each sample, of shape (models, cases, samples)."""
     entries = np.array(cases).T[:, :, np.newaxis]
     return np.where(entries == _HONEST, votes[:, np.newaxis], entries)

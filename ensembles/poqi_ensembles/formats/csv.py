@@ -10,7 +10,7 @@ import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
-from itertools import chain, compress, count, islice, repeat
+from itertools import batched, chain, compress, count, islice, repeat
 from operator import length_hint, methodcaller
 from pathlib import Path
 from string import whitespace
@@ -216,7 +216,7 @@ class _Body:
         Raises:
             DataError: a row has too few or too many cells.
         """
-        while some := [*islice(rows, _LINES)]:
+        for some in batched(rows, _LINES, strict=False):
             self._numbers.add(np.array([*map(self._numbers_in, some, count(self._rows))]))
             for column, texts in self._texts.items():
                 texts.add([row[column] for row in some])
@@ -253,7 +253,7 @@ class _Body:
             if self._is_added_at_once(rest, text.mark):
                 return
             lines = _lines_of(rest)
-        while some := [*islice(lines, _LINES)]:
+        for some in batched(lines, _LINES, strict=False):
             text.report()
             if not self._is_quickly_added(some, text.mark):
                 self.add(without_empty_rows(_rows_from(some, lines, text.mark)))

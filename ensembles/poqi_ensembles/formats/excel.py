@@ -81,10 +81,7 @@ def sheets_in(path: Path) -> Iterator[Sheet]:
         for about in book.sheets_metadata:
             if about.visible != SheetVisibleEnum.Visible:
                 continue
-            try:
-                sheet = book.get_sheet_by_name(about.name, load_merged_cells=False)
-            except TypeError:  # python-calamine has this argument from 0.12 on.
-                sheet = book.get_sheet_by_name(about.name)
+            sheet = book.get_sheet_by_name(about.name, load_merged_cells=False)
             if sheet.height:
                 _refuse_uncomputed_formulas(path, sheet)
                 yield Sheet(about.name, map(_texts, sheet.iter_rows()))

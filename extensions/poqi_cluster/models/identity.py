@@ -47,7 +47,7 @@ def _remove_stale_bytecode(source: Path) -> None:
     """Delete the bytecode of a module, unless the source compiles to that very code.
 
     Python would run the old bytecode of a source with the same size and time.  Current bytecode
-    stays: with little room, Python 3.11 writes a truncated file, and every later import fails.
+    stays, as a full disk would have no room to write it again.
     """
     bytecode = Path(cache_from_source(source))
     with suppress(OSError, EOFError, SyntaxError, TypeError, ValueError):

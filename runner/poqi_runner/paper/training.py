@@ -318,10 +318,9 @@ def has_fast_bfloat16(device: torch.device) -> bool:
     """
     if device.type == "cuda":
         return bool(torch.cuda.is_bf16_supported(including_emulation=False))
-    # torch 2.6 has no public name for this.  oneDNN alone also says yes where it emulates.
-    has_instructions = getattr(torch.cpu, "_is_avx512_bf16_supported", lambda: False)
+    # torch 2.10 has no public name for this.  oneDNN alone also says yes where it emulates.
     return bool(
-        has_instructions()
+        torch.cpu._is_avx512_bf16_supported()
         and torch.backends.mkldnn.is_available()
         and torch.ops.mkldnn._is_mkldnn_bf16_supported()
     )

@@ -28,7 +28,7 @@ HALF_A_GIBIBYTE = 1 << 29
 def test_a_container_allows_less_than_the_machine_has(
     own: str, files: dict[str, object], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(resources.psutil.Process, "cpu_affinity", lambda _: [0, 2, 5, 6])
+    monkeypatch.setattr("os.process_cpu_count", lambda: 4)
     monkeypatch.setattr(resources, "_GROUPS_OF_THIS_PROCESS", tmp_path / "own")
     monkeypatch.setattr(resources, "_CONTROL_GROUPS", tmp_path)
     monkeypatch.setattr(resources, "occupied_kibibytes", lambda: 100 << 10)

@@ -18,14 +18,12 @@ import sys
 import tempfile
 
 import numpy
-import psutil
 
 LOADED = concurrent.futures.ProcessPoolExecutor, http.server, logging, numpy, selectors, tempfile
 MACOS = {
     os: "sched_getaffinity sched_setaffinity fdatasync posix_fadvise posix_fallocate getrandom "
     "memfd_create eventfd pidfd_open copy_file_range O_PATH",
     signal: "SIGPWR SIGSTKFLT SIGRTMIN SIGRTMAX sigtimedwait sigwaitinfo",
-    psutil.Process: "cpu_affinity",
 }
 WINDOWS = {
     os: "sched_getaffinity sched_setaffinity fdatasync posix_fadvise posix_fallocate fork forkpty "

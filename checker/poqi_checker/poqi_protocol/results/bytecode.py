@@ -3,14 +3,12 @@
 import dis
 from collections.abc import Iterator, Sequence
 from functools import lru_cache
+from inspect import CO_HAS_DOCSTRING
 from itertools import takewhile
 from types import CodeType
 from typing import NamedTuple, cast
 
 from poqi_common.source import nested_code
-
-_HAS_DOCSTRING = 0x4000000
-"""A flag of code from Python 3.14 on."""
 
 
 class Use(NamedTuple):
@@ -47,7 +45,7 @@ def describe_instructions(code: CodeType) -> tuple[object, ...]:
         steps.append((one.opcode, None if one.opcode in dis.hasconst else one.arg))
     arguments = code.co_argcount, code.co_posonlyargcount, code.co_kwonlyargcount
     names = code.co_names, code.co_varnames, code.co_cellvars, code.co_freevars
-    flags = code.co_flags & ~_HAS_DOCSTRING
+    flags = code.co_flags & ~CO_HAS_DOCSTRING
     return repr((steps, code.co_exceptiontable, flags, arguments, names)), *constants
 
 
@@ -97,7 +95,7 @@ def _list_imports(body: Sequence[_Instruction], variables: dict[str, set[str]]) 
 
 
 def _list_variables(one: _Instruction) -> tuple[str, ...]:
-    """Return the variables of an instruction; from Python 3.13 on, it can have two."""
+    """Return the variables of an instruction, which can have two."""
     if not any(kind in one.opname for kind in ("_FAST", "_DEREF")):
         return ()
     return one.argval if isinstance(one.argval, tuple) else (str(one.argval),)
@@ -106,5 +104,5 @@ def _list_variables(one: _Instruction) -> tuple[str, ...]:
 def _read_attributes(body: Sequence[_Instruction], place: int) -> tuple[str, ...]:
     """Return the attributes that are read in a row of what the instruction at ``place`` loads."""
     later = (body[index] for index in range(place + 1, len(body)))
-    reads = takewhile(lambda one: one.opname in ("LOAD_ATTR", "LOAD_METHOD"), later)
+    reads = takewhile(lambda one: one.opname == "LOAD_ATTR", later)
     return tuple(str(one.argval) for one in reads)

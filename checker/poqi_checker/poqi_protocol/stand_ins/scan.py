@@ -38,7 +38,7 @@ from poqi_core.node.node_in_step import Node
 _TELLING = (type, id, operator.is_, operator.is_not, eval, exec, BaseException)
 """What tells two objects apart without asking them, runs hidden code, or catches a refusal."""
 _TELLING_NAMES = {one.__name__ for one in _TELLING}
-_INLINE = "<genexpr>", "<listcomp>", "<setcomp>", "<dictcomp>"
+_INLINE = "<genexpr>"
 """The code that is scanned with the function around it."""
 _NEVER_REFUSED = {
     *("__new__", "__init__", "__getattribute__", "__setattr__", "__delattr__"),
@@ -164,7 +164,7 @@ class RuleWatch:
 
     def _scan(self, frame: FrameType) -> dict[str, int]:
         code = frame.f_code
-        if self._is_exempt(frame) or code.co_name in _INLINE:
+        if self._is_exempt(frame) or code.co_name == _INLINE:
             return {}
         cells = tuple(CellType() for _ in code.co_freevars)
         try:

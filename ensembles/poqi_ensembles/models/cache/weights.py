@@ -4,7 +4,6 @@ Python sees neither what compiled code opens, nor that a module looks whether a 
 """
 
 import hashlib
-import os
 import re
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from contextlib import suppress
@@ -132,15 +131,15 @@ class WeightFiles:
 
     def _paths(self) -> Iterator[str]:
         visited = set()
-        for inner, folders, names in os.walk(self._folder, followlinks=True):
-            real = os.path.realpath(inner)
-            is_environment = "pyvenv.cfg" in names and inner != str(self._folder)
-            if real in visited or is_environment or inner in self._ignored:
+        for inner, folders, names in self._folder.walk(follow_symlinks=True):
+            real = inner.resolve()
+            is_environment = "pyvenv.cfg" in names and inner != self._folder
+            if real in visited or is_environment or str(inner) in self._ignored:
                 folders.clear()
                 continue
             visited.add(real)
             folders[:] = sorted({*folders} - _WITHOUT_WEIGHTS)
-            yield from (f"{inner}{os.sep}{name}" for name in names)
+            yield from (str(inner / name) for name in names)
 
 
 def _status(path: str) -> _Status | None:

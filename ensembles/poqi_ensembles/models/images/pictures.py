@@ -120,13 +120,13 @@ def _low_bytes(image: ImageFile) -> Inputs:
 
     tiles = []
     for tile in image.tile:
-        settings = tile[3]
+        settings = tile.args
         if isinstance(settings, tuple):
             settings = (swapped(settings[0]), *settings[1:])
         else:
             settings = swapped(str(settings))
-        tiles.append(getattr(tile, "_make", tuple)([*tile[:3], settings]))
-    image.tile = tiles  # type: ignore[assignment]  # Pillow 10 has plain tuples.
+        tiles.append(tile._replace(args=settings))
+    image.tile = tiles
     return _pixels_of(image)
 
 

@@ -1,6 +1,5 @@
 """Inputs from a folder of pictures or texts."""
 
-import os
 import re
 from pathlib import Path
 
@@ -15,10 +14,10 @@ from poqi_runner.errors import DataError
 def inputs_in_folder(folder: Path) -> InputSet:
     """List the pictures in a folder, or else its texts; its subfolders are their true labels."""
     files = []
-    for inner, folders, names in os.walk(folder, followlinks=True):
+    for inner, folders, names in folder.walk(follow_symlinks=True):
         folders[:] = [name for name in folders if name[0] != "." and name != "__MACOSX"]
-        folders[:] = [name for name in folders if not _is_above(Path(inner, name))]
-        files += [Path(inner, name) for name in names if name[0] != "."]
+        folders[:] = [name for name in folders if not _is_above(inner / name)]
+        files += [inner / name for name in names if name[0] != "."]
     pictures = [one for one in files if one.suffix.lower() in ENDINGS]
     chosen = pictures or [one for one in files if one.suffix.lower() == TEXT_ENDING]
     if not chosen:
