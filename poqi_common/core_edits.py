@@ -19,6 +19,7 @@ import os
 import sys
 import threading
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from functools import cache
 from importlib import import_module
 from importlib.resources import files
@@ -226,7 +227,8 @@ class _Comparison:
         elif isinstance(value, type):
             if value.__module__ == module.__name__:
                 self._collections.append(vars(value).values())
-                self._watch(getattr(value, "__annotations__", None), module)
+                with suppress(NameError):  # A hint has a name that only a type checker imports.
+                    self._watch(getattr(value, "__annotations__", None), module)
                 self._holders += value, value.__new__, getattr(value, "__init__")  # noqa: B009
         elif isinstance(value, FunctionType):
             self._holders += value, value.__kwdefaults__, *(value.__closure__ or ())

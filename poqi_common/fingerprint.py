@@ -7,7 +7,6 @@ attributes that it reads of one.
 """
 
 import dataclasses
-import inspect
 import logging
 import re
 import sys
@@ -17,10 +16,11 @@ from collections.abc import Callable, Iterable, Iterator, Mapping
 from enum import Enum
 from functools import cached_property
 from hashlib import sha256
-from types import CodeType, FunctionType, ModuleType, UnionType
+from types import CodeType, FunctionType, ModuleType
 
 from poqi_common import source
 from poqi_common.source import UnsupportedError, is_of_python, is_record
+from poqi_common.type_hints import read_hints, resolve, signature_of
 from poqi_common.watching_members import members_of
 
 type Name = tuple[str, str]
@@ -98,10 +98,7 @@ class Fingerprint:
         elif isinstance(value, CodeType):
             self._mention_all("code", _parts_of_code(value))
         elif arguments := typing.get_args(value):
-            # Python has several classes for a type hint, which differ between its versions.
-            origin = typing.get_origin(value)
-            kind = "union" if origin in (typing.Union, UnionType) else origin
-            self._mention_all("hint", (kind, *arguments))
+            self._mention_all("hint", (typing.get_origin(value), *arguments))
         else:
             self._mention_later(value)
 
@@ -217,17 +214,14 @@ def _refusal_of(cls: type) -> str:
 
 def _parts_of_record(cls: type) -> Iterator[object]:
     """Yield how a record is built and compared, which its generated methods follow, and hints."""
-    for parameter in inspect.signature(cls).parameters.values():
+    for parameter in signature_of(cls).parameters.values():
         yield parameter.name, parameter.kind.name, parameter.default
     if dataclasses.is_dataclass(cls):
         for field in dataclasses.fields(cls):
             yield field.name, field.compare, field.hash
             if callable(field.default_factory):
                 yield field.default_factory
-    try:
-        yield typing.get_type_hints(cls)
-    except NameError as error:  # Such as a name that only a type checker imports.
-        yield str(error)
+    yield read_hints(cls)
 
 
 def _parts_of_instance(value: object) -> Iterator[object]:
@@ -243,6 +237,8 @@ def _parts_of_instance(value: object) -> Iterator[object]:
         for name in tuple(getattr(value, "__dict__", ())):
             if not isinstance(getattr(type(value), name, None), cached_property):
                 yield name
+    elif isinstance(value, typing.TypeAliasType | typing.TypeVar):
+        yield value.__name__, resolve(value)
     elif isinstance(value, property):
         yield value.fget, value.fset
     elif isinstance(value, cached_property):

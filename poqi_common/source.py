@@ -20,12 +20,13 @@ from importlib.machinery import ModuleSpec
 from pathlib import Path
 from typing import Generic, cast
 
+from poqi_common.type_hints import signature_of
 from poqi_common.watching_members import members_of
 
 type Definition = ast.FunctionDef | ast.Lambda
 
 ANNOTATION_METHODS = "__annotate__", "__annotate_func__"
-"""The functions in which Python keeps type hints from 3.14 on."""
+"""The functions in which Python keeps type hints."""
 _HARMLESS = (*ANNOTATION_METHODS, "__doc__", "__getstate__", "__post_init__", "__setstate__")
 """Special methods that no operation of the subset calls."""
 _NO_SOURCE = AttributeError, ImportError, KeyError, OSError, SyntaxError
@@ -186,7 +187,7 @@ def check_plain(cls: type, *allowed: str) -> None:
 def fields_of(cls: type) -> tuple[str, ...]:
     """Return the fields of a named tuple, or of a frozen data class that compares by them."""
     check_plain(cls)
-    names = tuple(inspect.signature(cls).parameters)
+    names = tuple(signature_of(cls).parameters)
     if dataclasses.is_dataclass(cls):
         settings = inspect.getattr_static(cls, "__dataclass_params__")
         compared = tuple(field.name for field in dataclasses.fields(cls) if field.compare)

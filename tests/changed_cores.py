@@ -1,4 +1,4 @@
-"""Run ``poqi`` or ``pytest`` with a modified copy of the protocol's core.
+"""Edit a copy of the protocol's core, and run ``poqi`` or ``pytest`` with it.
 
 Each command needs its own Python process, which is slow to start.  So a fork server imports numpy
 and pytest once, and then forks for each command.
@@ -7,12 +7,16 @@ and pytest once, and then forks for each command.
 import atexit
 import json
 import os
+import shutil
 import subprocess
 import sys
 from functools import cache
 from pathlib import Path
 from tempfile import TemporaryFile
-from typing import NamedTuple
+from typing import Any, NamedTuple
+
+ROOT = Path(__file__).parent.parent
+CORE = ROOT / "poqi_core"
 
 
 class Ended(NamedTuple):
@@ -34,6 +38,34 @@ def run_with(core: Path, *words: str) -> Ended:
     asked.stdin.write(json.dumps([str(core), *words]) + "\n")
     asked.stdin.flush()
     return Ended(*json.loads(asked.stdout.readline()))
+
+
+def copy_with(folder: Path, file: str, *edits: tuple[str, str, str]) -> None:
+    """Copy the package ``poqi_core`` into ``folder``, and change some lines of ``file``.
+
+    Each edit is ``(anchor, old, new)``: the first ``old`` after ``anchor`` is replaced by ``new``.
+    """
+    shutil.copytree(CORE, folder / CORE.name)  # Includes the byte code, for speed.
+    edit_file(folder, file, *edits)
+
+
+def edit_file(folder: Path, file: str, *edits: tuple[str, str, str]) -> None:
+    """Change some lines of a further ``file`` in the copy of ``poqi_core`` in ``folder``."""
+    path = folder / CORE.name / file
+    text = path.read_text(encoding="utf-8")
+    for within, before, after in edits:
+        start = text.index(within)
+        assert before in text[start:], "the core has changed; bring the edit up to date"
+        text = text[:start] + text[start:].replace(before, after, 1)
+    path.write_text(text, encoding="utf-8")
+
+
+def answered(core: Path, question: str) -> dict[str, Any]:
+    """Return the JSON report of ``poqi check`` with the ``poqi_core`` in the folder ``core``."""
+    # A second worker would only search ahead, on the core that the other test needs.
+    ended = run_with(core, "poqi", "check", "--workers", "1", *question.split(), "--json")
+    found: dict[str, Any] = json.loads(ended.out)
+    return found
 
 
 @cache

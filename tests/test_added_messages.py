@@ -8,8 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.changed_cores import run_with
-from tests.test_edited_rules import answered, copy_with, edit_file
+from tests.changed_cores import answered, copy_with, edit_file, run_with
 
 pytestmark = pytest.mark.slow  # Checks edited copies of the core.
 

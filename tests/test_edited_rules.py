@@ -5,46 +5,12 @@ only for equality.  If the edited rules lack such a feature, the checker must di
 and say so.
 """
 
-import json
-import shutil
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from poqi_checker.poqi_protocol.results import cache
-from tests.changed_cores import run_with
-
-ROOT = Path(__file__).parent.parent
-CORE = ROOT / "poqi_core"
-
-
-def copy_with(folder: Path, file: str, *edits: tuple[str, str, str]) -> None:
-    """Copy the package ``poqi_core`` into ``folder``, and change some lines of ``file``.
-
-    Each edit is ``(anchor, old, new)``: the first ``old`` after ``anchor`` is replaced by ``new``.
-    """
-    shutil.copytree(CORE, folder / CORE.name)  # Includes the byte code, for speed.
-    edit_file(folder, file, *edits)
-
-
-def edit_file(folder: Path, file: str, *edits: tuple[str, str, str]) -> None:
-    """Change some lines of a further ``file`` in the copy of ``poqi_core`` in ``folder``."""
-    path = folder / CORE.name / file
-    text = path.read_text(encoding="utf-8")
-    for within, before, after in edits:
-        start = text.index(within)
-        assert before in text[start:], "the core has changed; bring the edit up to date"
-        text = text[:start] + text[start:].replace(before, after, 1)
-    path.write_text(text, encoding="utf-8")
-
-
-def answered(core: Path, question: str) -> dict[str, Any]:
-    """Return the JSON report of ``poqi check`` with the ``poqi_core`` in the folder ``core``."""
-    # A second worker would only search ahead, on the core that the other test needs.
-    ended = run_with(core, "poqi", "check", "--workers", "1", *question.split(), "--json")
-    found: dict[str, Any] = json.loads(ended.out)
-    return found
+from tests.changed_cores import answered, copy_with, run_with
 
 
 def refusal_of_views(core: Path, question: str) -> str:

@@ -35,10 +35,9 @@ from poqi_core.misbehaviour import convictions
 from poqi_core.node.state import initial
 from poqi_core.protocols import hardened, outcome_from_evidence
 from poqi_core.readings import HARDENED
-from tests.changed_cores import run_with
+from tests.changed_cores import answered, copy_with, edit_file, run_with
 from tests.checker.helpers.edited_functions import edit
 from tests.soaking import in_soak
-from tests.test_edited_rules import answered, copy_with, edit_file
 
 FOUR, WORK = Config(4, 1, HARDENED), 10**9
 ASK = "-n 4 -f 1 --profile hardened --samples 1 --property"

@@ -18,11 +18,11 @@ import pytest
 
 from poqi.main import main
 from poqi_runner.paper.outputs import read_outputs, shipped_outputs
+from tests.changed_cores import CORE
 from tests.ensembles.experiments.test_unchanged_rules import commit
 from tests.screens import assert_answer_is_on_screen
 from tests.soaking import scaled
 from tests.spec.helpers import tlc
-from tests.test_edited_rules import CORE
 from tests.test_pages import ROOT, assert_is_drawn_as, is_shown, list_sessions
 
 CHECKING, COUNTEREXAMPLES, EVALUATING, REPAIR, REWARDS = (

@@ -14,9 +14,8 @@ from poqi_checker.poqi_protocol.results.counterexamples import violates
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
 from poqi_checker.question import Question, properties_named
 from poqi_checker.verdict import Verdict
-from tests.changed_cores import run_with
+from tests.changed_cores import answered, copy_with, edit_file, run_with
 from tests.soaking import in_soak, scaled
-from tests.test_edited_rules import answered, copy_with, edit_file
 
 ROUNDS = "--profile synchronous --network rounds --samples 2 --property"
 BALLOTS = "--profile hardened -n 4 -f 1 --samples 1 --property"

@@ -15,10 +15,9 @@ from poqi_common.rule_errors import blame_edit
 from poqi_core import Config, initial, step
 from poqi_core.messages.events import Sample
 from poqi_core.protocols import published
-from tests.changed_cores import run_with
+from tests.changed_cores import CORE, copy_with, run_with
 from tests.checker.helpers.check_command import report
 from tests.checker.helpers.edited_functions import edit
-from tests.test_edited_rules import CORE, copy_with
 
 SMALL = "-n 3 -f 1 --samples 1 --views 1 --network rounds --engine plain --property agreement"
 LINE = "    label = label_of(final)\n"

@@ -12,9 +12,8 @@ from typing import NamedTuple
 
 import pytest
 
-from tests.changed_cores import run_with
+from tests.changed_cores import CORE, copy_with, run_with
 from tests.selection import as_slow
-from tests.test_edited_rules import CORE, copy_with
 
 ROOT = Path(__file__).parent.parent
 

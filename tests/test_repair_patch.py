@@ -9,11 +9,10 @@ from pathlib import Path
 import pytest
 
 import poqi_traces
-from tests.changed_cores import run_with
+from tests.changed_cores import CORE, answered, edit_file, run_with
 from tests.checker.helpers import sample_trials
 from tests.checker.helpers.edit_trials import run_with_repair
 from tests.soaking import SOAK_SEED, in_soak, scaled
-from tests.test_edited_rules import CORE, answered, edit_file
 
 PATCH = Path(__file__).parents[1] / "docs" / "guide" / "repair.patch"
 REPAIR = "-n 4 -f 1 --reading timeout=vote --reading own_vote=returned"

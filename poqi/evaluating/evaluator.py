@@ -74,10 +74,10 @@ class Evaluator:
         try:
             if reading.has_classes and not needs_no_messages(self.rules, len(reading.sources)):
                 with StepProgress(reading.samples, "samples") as progress:
-                    return classes.compare(reading, self.rules, progress, keep)
+                    return TruthComparison(*classes.compare(reading, self.rules, progress, keep))
             with TaskProgress("counting the votes"):
                 if reading.has_classes:  # Edited rules can need a simulation even so.
-                    return classes.compare(reading, self.rules, keep=keep)
+                    return TruthComparison(*classes.compare(reading, self.rules, keep=keep))
                 return ANSWER_KINDS[reading.kind].compare(reading, self.rules)
         except ValueError as error:
             raise CommandError(str(error)) from None

@@ -1,6 +1,5 @@
 """An edit of the core is found in its files and in memory, and nothing else is taken for one."""
 
-import ast
 import compileall
 import json
 import os
@@ -200,16 +199,6 @@ def test_stale_bytecode_does_not_pass_for_its_source(mode: str, site: Path) -> N
     file.write_text(text)
     os.utime(file, ns=(second, second + 2_000))
     assert not is_shipped_in(site)
-
-
-def test_no_data_class_with_slots_has_a_method_that_an_early_python_would_replace() -> None:
-    """Python 3.11.2, as in Debian 12, would then have other rules."""
-    for file in Path(poqi_core.__path__[0]).rglob("*.py"):
-        for node in ast.walk(ast.parse(file.read_text(encoding="utf-8"))):
-            if isinstance(node, ast.ClassDef):
-                has_slots = any("slots=True" in ast.unparse(one) for one in node.decorator_list)
-                has_method = re.search("__[gs]etstate__", ast.unparse(node))
-                assert not (has_slots and has_method), f"set it after the class {node.name}"
 
 
 @pytest.mark.slow  # Starts other programs.

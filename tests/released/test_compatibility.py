@@ -4,6 +4,7 @@ Commands, fields and routes that are new in the code need not be on the page yet
 """
 
 import argparse
+import inspect
 import json
 import re
 from collections.abc import Iterator
@@ -57,6 +58,19 @@ def test_every_name_of_python_is_there_and_none_is_missing() -> None:
     missing = "name it in docs/reference/compatibility.md, or keep it out of __all__"
     assert {*poqi.__all__, "__version__"} == {*names["poqi"]}, missing
     assert set(poqi_traces.__all__) == {*names["poqi_traces"]}, missing
+
+
+def test_each_public_signature_can_be_inspected() -> None:
+    """That evaluates the hints, so a name that only a type checker imports keeps its quotes."""
+    names = {module: names for module, names in rows("Python").items() if module.startswith("poqi")}
+    public = [getattr(import_module(module), name) for module in names for name in names[module]]
+    members = [
+        member
+        for one in filter(inspect.isclass, public)
+        for name, member in inspect.getmembers(one)
+        if name == "__init__" or not name.startswith("_")
+    ]
+    assert len([*map(inspect.signature, filter(inspect.isfunction, public + members))]) > 100
 
 
 def test_the_exit_statuses_are_those_of_the_code() -> None:

@@ -31,7 +31,7 @@ from enum import Enum
 from functools import cache, cached_property, partial
 from operator import attrgetter
 from types import FunctionType, MemberDescriptorType, ModuleType, NoneType, UnionType
-from typing import NamedTuple, Protocol
+from typing import Generic, NamedTuple, Protocol, TypeAliasType, TypeVar
 
 from poqi_checker.budget import check_budget
 from poqi_checker.symbolic.containers import DICTIONARIES
@@ -61,6 +61,7 @@ from poqi_checker.symbolic.values import (
 )
 from poqi_common import source
 from poqi_common.source import UnsupportedError, is_of_python, is_record
+from poqi_common.type_hints import signature_of
 
 _DEEPEST_CALL = 30
 _MOST_ROUNDS = 4
@@ -252,7 +253,8 @@ class Executor(Functions):
             names = self.fields_of(cls)
             given = self._bind(self._signature(cls), args, named)
             return Struct(cls, {name: given[name] for name in names}, next(self._identities))
-        if cls.__bases__ != (object,) or not {"__slots__", "__init__"} <= vars(cls).keys():
+        is_plain = cls.__bases__ in ((object,), (Generic,))
+        if not is_plain or not {"__slots__", "__init__"} <= vars(cls).keys():
             raise UnsupportedError(f"makes a {cls.__name__}")
         self.check_plain(cls, "__init__")
         slots = (
@@ -520,8 +522,22 @@ class Executor(Functions):
         self._assign(node.target, x := self._value(node.value, frame), frame)
         return x
 
+    def _callee(self, node: ast.expr, frame: _Frame) -> Value:
+        """Return what a call calls; ``Box[int](...)`` makes the same record as ``Box(...)``."""
+        if isinstance(node, ast.Subscript) and isinstance(node.value, ast.Name):
+            cls = self._value(node.value, frame)
+            if isinstance(cls, type) and is_record(cls) and Generic in cls.__bases__:
+                given = node.slice.elts if isinstance(node.slice, ast.Tuple) else [node.slice]
+                arguments = [self._value(one, frame) for one in given]
+                are_types = all(
+                    isinstance(one, type | TypeVar | TypeAliasType) for one in arguments
+                )
+                if are_types and len(arguments) == len(cls.__type_params__):
+                    return cls
+        return self._value(node, frame)
+
     def _Call(self, node: ast.Call, frame: _Frame) -> Value:
-        function = self._value(node.func, frame)
+        function = self._callee(node.func, frame)
         slots = self._display(node.args, frame)
         # Arguments have their own places up to the first one that a `*` may or may not supply.
         args: list[Value] = []
@@ -723,6 +739,9 @@ class Executor(Functions):
         slots = [ItemSlot(True, x)] if isinstance(node.value, ast.Yield) else self.slots(x)
         frame.yields += [(self.path, slot) for slot in slots]
         self.frozen = next(serials)  # Its caller would see the item before any later change.
+
+    def _TypeAlias(self, node: ast.TypeAlias, frame: _Frame) -> None:
+        self._assign(node.name, Opaque("a type alias", fresh()), frame)  # Its value is lazy.
 
     def _Pass(self, node: ast.Pass, frame: _Frame) -> None:
         pass
@@ -1061,11 +1080,11 @@ def _slots_of_argument(x: Value) -> list[ItemSlot]:
 
 def _signature(function: FunctionType | type) -> inspect.Signature:
     if isinstance(function, type):
-        return inspect.signature(function)
+        return signature_of(function)
     # A copy has none of the attributes with which a decorator claims another signature.
     bare = FunctionType(function.__code__, {}, None, function.__defaults__, function.__closure__)
     bare.__kwdefaults__ = function.__kwdefaults__
-    return inspect.signature(bare)
+    return signature_of(bare)
 
 
 def _list_nodes(tree: ast.AST) -> list[ast.AST]:

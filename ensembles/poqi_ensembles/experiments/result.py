@@ -60,7 +60,7 @@ class Experiment:
     advice: str = ""
     label_match: LabelMatch | None = None
 
-    def to_frame(self, package: str = "pandas") -> DataFrame:
+    def to_frame(self, package: str = "pandas") -> "DataFrame":  # noqa: UP037
         """Return a table with a row for each attack, number of liars and method.
 
         Its columns are ``method``, ``attack``, ``liars``, ``accuracy``, ``low``, ``high``,
@@ -93,7 +93,7 @@ class Experiment:
             columns[name] = [nan if cell is None else cell for cell in columns[name]]
         return DataFrame(columns)
 
-    def figure(self) -> Figure:
+    def figure(self) -> "Figure":  # noqa: UP037
         """Return the figure as matplotlib's object, which you can change before you save it."""
         return draw(self.rows, self.samples)
 

@@ -8,10 +8,11 @@ from collections.abc import Collection, Hashable, Mapping
 from dataclasses import fields, is_dataclass
 from enum import Enum
 from functools import cache, cached_property
-from inspect import Parameter, signature
+from inspect import Parameter
 from sys import stdlib_module_names
 from types import FunctionType
 
+from poqi_common.type_hints import signature_of
 from poqi_custom.processes.freeze import Strict, freeze
 from poqi_custom.processes.frozen import PLAIN, Frozen, has_shared
 from poqi_custom.processes.thaw import thaw
@@ -102,7 +103,7 @@ def _parameters(kind: type) -> tuple[Parameter, ...]:
     if not (has_code or has_cache or has_other_fields):
         return ()
     try:
-        return tuple(signature(kind).parameters.values())
+        return tuple(signature_of(kind).parameters.values())
     except ValueError:
         return ()
 

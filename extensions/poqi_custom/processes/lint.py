@@ -9,11 +9,12 @@ import dis
 import json
 import re
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
-from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR, signature
+from inspect import CO_ASYNC_GENERATOR, CO_COROUTINE, CO_GENERATOR
 from itertools import filterfalse, product
 from types import CodeType
 
 from poqi_checker.system import ModelError, System
+from poqi_common.type_hints import signature_of
 from poqi_common.words import joined
 from poqi_custom.processes.errors import line_of_function, suggestion
 from poqi_custom.processes.observation import AttributeTracker
@@ -103,9 +104,7 @@ def _answers(code: CodeType) -> list[object]:
     """Return what each ``return`` of a function gives: a constant, or else its instruction."""
     answers, before = list[object](), None
     for one in dis.get_instructions(code):
-        if one.opname == "RETURN_CONST":
-            answers.append(one.argval)
-        elif one.opname == "RETURN_VALUE":
+        if one.opname == "RETURN_VALUE":
             is_constant = before is not None and before.opname in _LOADS_CONSTANT
             answers.append(before.argval if before is not None and is_constant else one)
         before = one
@@ -373,7 +372,7 @@ def check_methods(kind: type[Process]) -> None:
             raise ModelError(f"{where} must not be a timer; remove @timer")
         arguments = ("self", *_ARGUMENTS.get(name, ()))
         try:
-            signature(method).bind(*arguments)
+            signature_of(method).bind(*arguments)
         except TypeError:
             form = f"def {name}({', '.join(arguments)})"
             raise ModelError(f"{where} must have the form {form}") from None

@@ -19,13 +19,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from fractions import Fraction
 from functools import cached_property
-from inspect import signature
 from types import FunctionType
 from typing import TYPE_CHECKING, ClassVar, NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.type_hints import signature_of
 from poqi_core.messages.prediction import ABSTAINS, Label
 from poqi_runner.simulation.roles import Roles
 
@@ -100,7 +100,7 @@ class Attack:
         def __new__(cls, *values, **keywords):
             """Keep the keyword ``crashed`` in a subclass that is a dataclass itself."""
             # Such a class gets its __init__ only after __init_subclass__ has run.
-            accepted = signature(cls.__init__).parameters
+            accepted = signature_of(cls.__init__).parameters
             if "crashed" in keywords.keys() - accepted.keys() and "_down_in_run" in accepted:
                 cls.__init__ = _with_keyword_crashed(cls.__init__)
             return super().__new__(cls)
@@ -116,6 +116,7 @@ class Attack:
         return self._down_in_run
 
     def __init_subclass__(cls) -> None:
+        super().__init_subclass__()
         # A simulation never asks an attack that does not deceive, so this must not be forgotten.
         cls.deceives = cls.show is not Attack.show
 

@@ -12,9 +12,9 @@ from enum import Enum
 from functools import cache
 from itertools import cycle
 from numbers import Rational, Real
-from types import UnionType
-from typing import Literal, Union, get_args, get_origin, get_type_hints
+from typing import Literal, get_args, get_origin
 
+from poqi_common.type_hints import list_alternatives, read_hints
 from poqi_core import Config
 from poqi_core.bit_masks import is_in_mask
 from poqi_core.messages.message_types import UNNAMED, Endorsement, Message, Relay
@@ -72,7 +72,7 @@ class MessageSizes:
     def _of_part(self, value: object, hint: object) -> int:
         key = id(value), id(hint)
         if key not in self._known:
-            self._known[key] = (value, hint), self._of_value(value, _list_alternatives(hint))
+            self._known[key] = (value, hint), self._of_value(value, list_alternatives(hint))
         return self._known[key][1]
 
     def _of_value(self, value: object, hints: tuple[object, ...]) -> int:
@@ -107,12 +107,8 @@ def _list_fields(record: object) -> tuple[tuple[str, object], ...]:
 def _read_declaration(form: type) -> tuple[tuple[str, object], ...]:
     is_data = is_dataclass(form)
     names = [one.name for one in fields(form)] if is_data else getattr(form, "_fields", ())
-    hints = get_type_hints(form) if names else {}
+    hints = read_hints(form) if names else {}
     return tuple((name, hints.get(name)) for name in names)
-
-
-def _list_alternatives(hint: object) -> tuple[object, ...]:
-    return get_args(hint) if get_origin(hint) in (Union, UnionType) else (hint,)
 
 
 def _list_items(

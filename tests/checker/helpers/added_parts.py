@@ -7,7 +7,7 @@ nodes send a value that is not the default, so a liar that keeps to the defaults
 from pathlib import Path
 from typing import NamedTuple
 
-from tests.test_edited_rules import copy_with, edit_file
+from tests.changed_cores import copy_with, edit_file
 
 
 class AddedField(NamedTuple):

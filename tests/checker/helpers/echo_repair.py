@@ -6,7 +6,7 @@ decides.  A node that has committed a label echoes no other.
 
 from pathlib import Path
 
-from tests.test_edited_rules import copy_with, edit_file
+from tests.changed_cores import copy_with, edit_file
 
 ECHO = "Echo(node.id, own, node.state.view)"
 """The message that edits of the repair send."""

@@ -2,7 +2,7 @@
 
 from pathlib import Path
 
-from tests.test_edited_rules import copy_with, edit_file
+from tests.changed_cores import copy_with, edit_file
 
 PUBLISHED = "protocols/published.py"
 

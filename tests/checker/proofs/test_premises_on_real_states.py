@@ -16,7 +16,7 @@ from poqi_checker.poqi_protocol.conformance.invariant import (
     is_verified,
     report_of,
 )
-from poqi_checker.poqi_protocol.conformance.kinds import alternatives, direct_kinds
+from poqi_checker.poqi_protocol.conformance.kinds import direct_kinds
 from poqi_checker.poqi_protocol.conformance.obligations import (
     direct_transition,
     first_failure,
@@ -26,6 +26,7 @@ from poqi_checker.question import Question
 from poqi_checker.symbolic.executor import Executor
 from poqi_cluster.node import replica
 from poqi_cluster.storage.records import state_in
+from poqi_common.type_hints import list_alternatives
 from poqi_core.config import Config
 from poqi_core.messages.events import BallotCollectionClosed, BallotTimeOut, Event, Received, Sample
 from poqi_core.messages.message_types import (
@@ -98,7 +99,7 @@ class Premises:
         assert self._types.fits(self._executor.lift(event), Event) is True, event
         kinds = direct_kinds(signatures.config, True)
         form = type(event.message if isinstance(event, Received) else event)
-        assert any(form in alternatives(kind.event_type) for kind in kinds), event
+        assert any(form in list_alternatives(kind.event_type) for kind in kinds), event
 
 
 @pytest.mark.slow  # Runs a proof.

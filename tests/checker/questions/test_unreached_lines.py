@@ -29,11 +29,10 @@ from poqi_common.core_edits import read_shipped_digests
 from poqi_core.protocols import hardened, published, rules
 from poqi_core.readings import HARDENED, PAPER
 from poqi_core.runs.faults_and_networks import NONE
-from tests.changed_cores import run_with
+from tests.changed_cores import CORE, copy_with, run_with
 from tests.checker.helpers.edited_functions import edit, run_source
 from tests.checker.helpers.partial_answers import asked, begun, holding
 from tests.soaking import in_soak, seed_range
-from tests.test_edited_rules import CORE, copy_with
 
 SMALL = {"case": "AA?", "nodes": 3, "views": 1, "network": "rounds"}
 NEVER = "False", "node.config.nodes == 99", "node.state.view < 0"

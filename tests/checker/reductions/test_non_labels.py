@@ -27,14 +27,13 @@ from poqi_core.node.step_outputs import Send
 from poqi_core.protocols import published
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Delivery
-from tests.changed_cores import run_with
+from tests.changed_cores import copy_with, edit_file, run_with
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked
 from tests.checker.helpers.read_field_trials import IN_VIEWS, decide_if, search
 from tests.checker.helpers.safeguards import obstacle_to_views
 from tests.checker.helpers.unsafe_edits import harmless
 from tests.soaking import in_soak
-from tests.test_edited_rules import copy_with, edit_file
 
 pytestmark = pytest.mark.slow  # Searches edited rules.
 

@@ -21,7 +21,7 @@ from poqi_core.protocols import published
 from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS
 from poqi_core.runs.faults_and_networks import CRASH, SILENCE
 from poqi_core.step import step
-from tests.changed_cores import run_with
+from tests.changed_cores import answered, copy_with, edit_file, run_with
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked
 from tests.checker.helpers.published_readings import random_published_readings
@@ -31,7 +31,6 @@ from tests.checker.helpers.unsafe_edits import before_counting
 from tests.checker.reductions import test_any_sample
 from tests.soaking import seed_range
 from tests.test_added_messages import SAMPLE, TYPES, run_script
-from tests.test_edited_rules import answered, copy_with, edit_file
 
 pytestmark = pytest.mark.slow  # Searches edited rules.
 

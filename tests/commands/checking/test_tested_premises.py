@@ -17,12 +17,11 @@ from poqi_checker.poqi_protocol.results.tested_premises import with_tested_premi
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_core.readings import HARDENED, PAPER
 from poqi_core.runs.faults_and_networks import NONE, SILENCE
-from tests.changed_cores import run_with
+from tests.changed_cores import CORE, copy_with, run_with
 from tests.checker.helpers.check_command import report
 from tests.checker.helpers.partial_answers import asked, found, holding
 from tests.checker.helpers.safeguards import with_safeguards
 from tests.checker.helpers.unsafe_edits import harmless
-from tests.test_edited_rules import CORE, copy_with
 
 MARK = "(premises only tested)"
 SMALL = "-n 3 -f 1 --samples 1 --views 1 --property agreement"

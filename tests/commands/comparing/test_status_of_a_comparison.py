@@ -5,10 +5,10 @@ import subprocess
 
 import pytest
 
+from tests.changed_cores import copy_with
 from tests.checker.helpers.check_command import run_command
 from tests.checker.helpers.edited_outcomes import RICH_NODE_DECIDES, WINNER
 from tests.commands.comparing.test_compare import CORE, compare_in
-from tests.test_edited_rules import copy_with
 
 pytestmark = pytest.mark.slow  # Starts other programs.
 

@@ -9,9 +9,10 @@ from decimal import Decimal
 from enum import Enum, auto
 from fractions import Fraction
 from functools import cache, lru_cache
-from types import NoneType, UnionType
-from typing import Annotated, Any, Final, Literal, Union, get_args, get_origin
+from types import NoneType
+from typing import Annotated, Any, Final, Literal, NewType, Union, get_args, get_origin
 
+from poqi_common.type_hints import resolve
 from poqi_core.messages.message_types import Message
 
 
@@ -47,14 +48,15 @@ def _form_of(hint: object) -> tuple[Form, tuple[object, ...]]:
     origin, parts = get_origin(hint) or hint, get_args(hint)
     if origin is Annotated or origin is Final:
         return form_of(parts[0] if parts else object)
-    for alias in "__supertype__", "__value__":  # These are of NewType and of the statement type.
-        if hasattr(hint, alias):
-            return form_of(getattr(hint, alias))
+    if isinstance(hint, NewType):
+        return form_of(hint.__supertype__)
+    if (resolved := resolve(hint)) is not hint:
+        return form_of(resolved)
     if hint is object or hint is Any or origin is Hashable:
         return Form.UNION, _UNDECLARED
     if origin is Literal:
         return Form.LITERAL, parts
-    if origin is UnionType or origin is Union:
+    if origin is Union:
         present = tuple(part for part in parts if part is not NoneType)
         if len(present) == len(parts):
             return Form.UNION, parts
@@ -88,6 +90,6 @@ def tags_of(members: tuple[object, ...]) -> dict[str, object]:
 
 def name_of(hint: object) -> str:
     """Return the annotation ``hint`` for an error message."""
-    if get_origin(hint) in (UnionType, Union):
+    if get_origin(hint) is Union:
         return " | ".join(map(name_of, get_args(hint)))
     return hint.__name__ if isinstance(hint, type) else str(hint).replace("typing.", "")

@@ -17,14 +17,15 @@ from decimal import Decimal
 from enum import Enum, Flag
 from fractions import Fraction
 from functools import cache
-from inspect import Parameter, signature
+from inspect import Parameter
 from keyword import iskeyword
 from math import isfinite
 from numbers import Real
 from reprlib import Repr
 from types import NoneType
-from typing import NamedTuple, TypeGuard, get_type_hints
+from typing import NamedTuple, TypeGuard
 
+from poqi_common.type_hints import class_in, read_written_hints, signature_of
 from poqi_core.messages.message_types import OPTIONAL
 from poqi_traces.itf.annotations import Form, form_of, name_of, tags_of
 from poqi_traces.trace import AddedValue, TraceError
@@ -169,19 +170,13 @@ def is_record(hint: object) -> TypeGuard[type]:
 
 
 @cache
-def _fields(kind: type) -> dict[str, object]:
+def _fields(kind: object) -> dict[str, object]:
     """Return name -> annotation, for the fields from which a record is built."""
-    try:
-        hints = get_type_hints(kind)
-    except (NameError, TypeError) as error:
-        raise UnstorableError(
-            f"a trace cannot store {kind.__name__}, since the type of one of its fields is not "
-            f"known when the program runs ({error}); import that type in its module"
-        ) from None
-    return {name: hints.get(name, object) for name in _field_names(kind)}
+    hints = read_written_hints(kind)  # In a union, the name of an alias is its tag.
+    return {name: hints.get(name, object) for name in _field_names(class_in(kind))}
 
 
-def _field_names(kind: type) -> Iterable[str]:
+def _field_names(kind: object) -> Iterable[str]:
     if is_dataclass(kind):
         return [one.name for one in fields(kind) if one.init]
     names: tuple[str, ...] = getattr(kind, "_fields", ())
@@ -190,7 +185,7 @@ def _field_names(kind: type) -> Iterable[str]:
 
 @cache
 def _fields_with_default(kind: type) -> frozenset[str]:
-    given = signature(kind).parameters.values()
+    given = signature_of(kind).parameters.values()
     return frozenset(one.name for one in given if one.default is not Parameter.empty)
 
 
@@ -230,7 +225,8 @@ def _encoded(hint: object, value: object) -> Json:
     match form, value:
         case Form.PLAIN, _:
             (kind,) = parts
-            return _record(kind, value) if is_record(kind) else _scalar(kind, value)
+            cls = class_in(kind)
+            return _record(cls, value, _fields(kind)) if is_record(cls) else _scalar(kind, value)
         case Form.OPTIONAL, _:
             return [] if value is None else [_encoded(parts[0], value)]
         case Form.UNION, _:
@@ -253,13 +249,13 @@ def _encoded(hint: object, value: object) -> Json:
     raise _MisfitError(value)
 
 
-def _record(kind: type, value: object) -> Json:
+def _record(kind: type, value: object, hints: Mapping[str, object]) -> Json:
     # A subclass is read back as its base, which is an equal value only if both are tuples.
     is_equal = type(value) is kind or (issubclass(kind, tuple) and isinstance(value, kind))
     if not is_equal:
         raise _MisfitError(value)
     encoded = {}
-    for name, hint in _fields(kind).items():
+    for name, hint in hints.items():
         try:
             encoded[name] = _encoded(hint, getattr(value, name))
         except _MisfitError as misfit:
@@ -273,7 +269,7 @@ def _record(kind: type, value: object) -> Json:
 def _tagged(kinds: tuple[object, ...], value: object) -> Json:
     """Encode ``value`` as the member of a union that is its type, or else the first that fits."""
     tags = tags_of(kinds)
-    exact = [tag for tag, kind in tags.items() if kind is type(value)]
+    exact = [tag for tag, kind in tags.items() if class_in(kind) is type(value)]
     for tag in dict.fromkeys([*exact, *tags]):
         with suppress(_MisfitError):
             inner = _encoded(tags[tag], value)
@@ -410,12 +406,10 @@ def _decoded(hint: object, value: Json, path: str) -> object:
 
 def _plain(hint: object, value: Json, path: str) -> object:
     """Decode a record, or a value without parts."""
-    if is_record(hint):
-        given, kinds = (
-            _known_fields(hint, {} if value == "U_OF_UNIT" else value, path),
-            _fields(hint),
-        )
-        return hint(
+    if is_record(cls := class_in(hint)):
+        given = _known_fields(cls, {} if value == "U_OF_UNIT" else value, path)
+        kinds = _fields(hint)
+        return cls(
             **{name: _decoded(kinds[name], item, f"{path}.{name}") for name, item in given.items()}
         )
     if hint is NoneType:

@@ -11,7 +11,7 @@ Once the rules read one, liars try all its values if these can be listed: those 
 """
 
 import sys
-from collections.abc import Container, Iterator, Mapping
+from collections.abc import Container, Iterable, Iterator, Mapping
 from dataclasses import MISSING, Field, dataclass, fields, is_dataclass, replace
 from enum import Enum, Flag
 from fractions import Fraction
@@ -20,14 +20,13 @@ from inspect import isabstract
 from itertools import product
 from random import Random
 from types import MemberDescriptorType, NoneType
-from typing import Any, Literal, NamedTuple, get_args, get_origin, get_type_hints
+from typing import Any, Literal, NamedTuple, get_args, get_origin
 
 from poqi_checker.field_watch import WatchedField
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.assumptions.added_events import FILLED
 from poqi_checker.poqi_protocol.assumptions.added_messages import (
     default_of,
-    list_alternatives,
     list_forms,
     list_varied_fields,
 )
@@ -36,6 +35,7 @@ from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_checker.poqi_protocol.results.code_digest import is_of_core
 from poqi_common import source
 from poqi_common.core_edits import edited_rules
+from poqi_common.type_hints import list_alternatives, read_hints
 from poqi_common.watching_members import members_of
 from poqi_core.config import Config
 from poqi_core.messages.message_limits import is_well_formed
@@ -199,11 +199,7 @@ def _list_fields_beyond_lies() -> tuple[OpenField, ...]:
 @until_edited
 @cache
 def _list_fields_of(form: type) -> tuple[OpenField, ...]:
-    try:
-        hints = get_type_hints(form)
-    except NameError:  # Such as a name that only a type checker imports.
-        hints = {}
-    varied, found = list_varied_fields(form), []
+    hints, varied, found = read_hints(form), list_varied_fields(form), []
     for field in fields(form):
         hint = hints.get(field.name)
         is_vote = field.name == "objection" and hint is bool
@@ -226,7 +222,7 @@ def _with_declared_labels(field: OpenField) -> OpenField:
     return field._replace(choices=(*dict.fromkeys((*default, ABSTAINS, *others)),), has_labels=True)
 
 
-def _list_choices(alternatives: list[object]) -> tuple[object, ...] | None:
+def _list_choices(alternatives: Iterable[object]) -> tuple[object, ...] | None:
     choices: list[object] = []
     for one in alternatives:
         if get_origin(one) is Literal:

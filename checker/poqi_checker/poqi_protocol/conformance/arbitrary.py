@@ -14,7 +14,6 @@ from fractions import Fraction
 from functools import cache
 from types import NoneType
 
-from poqi_checker.poqi_protocol.conformance.kinds import alternatives
 from poqi_checker.poqi_protocol.conformance.layout import FieldPath, Layout, layout_of
 from poqi_checker.symbolic.executor import Executor
 from poqi_checker.symbolic.terms import Bool, Expr, Int, and_, fresh, implies, or_, term
@@ -39,6 +38,7 @@ from poqi_checker.symbolic.values import (
     leaves_of,
 )
 from poqi_common.source import UnsupportedError, is_record
+from poqi_common.type_hints import class_in, list_alternatives, read_hints
 from poqi_core.config import Config
 from poqi_core.messages.events import Event, Received
 from poqi_core.messages.message_types import SignedPrediction
@@ -89,7 +89,7 @@ class Arbitrary:
         self.parts: list[Part] = []
         self.opaque_types: dict[str, object] = {}
         self._executor = executor
-        self._hints = cache(typing.get_type_hints)
+        self._hints = cache(read_hints)
         self._shapes: dict[object, Shape] = {}
         self._items: dict[tuple[object, Int], dict[Int, Value]] = {}
         """The type of the items and the number of a tuple -> index -> the item, as far as made."""
@@ -114,7 +114,7 @@ class Arbitrary:
 
     def event(self, event_type: object) -> Struct:
         """Return any event of a type, or else the arrival of any message of that type."""
-        if event_type in alternatives(Event):
+        if event_type in list_alternatives(Event):
             assert isinstance(event_type, type)
             return self._record(event_type, _Unknowns())
         return self._record(Received, _Unknowns(), message=self.of(event_type))
@@ -125,7 +125,7 @@ class Arbitrary:
         return value
 
     def _make(self, hint: object, name: str, unknowns: _Unknowns) -> Value:
-        if len(members := alternatives(hint)) > 1:
+        if len(members := list_alternatives(hint)) > 1:
             values = [self._of(member, name, unknowns.at(at)) for at, member in enumerate(members)]
             return _any_among(values, unknowns)
         if hint is NoneType:
@@ -140,7 +140,7 @@ class Arbitrary:
         if isinstance(hint, type) and issubclass(hint, Enum):
             self._executor.check_plain(hint)
             return _any_among(list(hint), unknowns)
-        if isinstance(hint, type) and is_record(hint):
+        if isinstance(cls := class_in(hint), type) and is_record(cls):
             return self._record(hint, unknowns)
         if (item := _item_of(hint)) is not None:
             return Vector(self.shape_of(item), unknowns.make())
@@ -149,10 +149,11 @@ class Arbitrary:
         self.opaque_types[opaque.name] = hint
         return opaque
 
-    def _record(self, cls: type, unknowns: _Unknowns, **given: Value) -> Struct:
-        """Return any record of a class that has the ``given`` fields."""
-        fields = {}
-        for name, hint in self._fields_of(cls).items():
+    def _record(self, form: object, unknowns: _Unknowns, **given: Value) -> Struct:
+        """Return any record of the type ``form`` that has the ``given`` fields."""
+        cls, fields = class_in(form), {}
+        assert isinstance(cls, type)
+        for name, hint in self._fields_of(form).items():
             if name in given:
                 fields[name] = given[name]
             elif cls is SampleOutcome:
@@ -169,12 +170,14 @@ class Arbitrary:
         self.parts.append(Part(rewards, hint, name))
         return rewards
 
-    def _fields_of(self, cls: type) -> dict[str, object]:
-        """Return the type of each field."""
+    def _fields_of(self, form: object) -> dict[str, object]:
+        """Return the type of each field of a class, which may have type arguments."""
+        cls = class_in(form)
+        assert isinstance(cls, type)
         try:
-            return {name: self._hints(cls)[name] for name in self._executor.fields_of(cls)}
-        except (KeyError, NameError) as error:
-            what = f"has a field of {cls.__name__} without a type that Python can find: {error}"
+            return {name: self._hints(form)[name] for name in self._executor.fields_of(cls)}
+        except KeyError as error:
+            what = f"has a field of {cls.__name__} without a type: {error}"
         except UnsupportedError as error:
             what = str(error)
         with suppress(OSError, TypeError):
@@ -245,7 +248,7 @@ class Arbitrary:
 
     def fits(self, x: Value, hint: object) -> Bool:
         """Return whether ``x`` is among the values for which :meth:`of` stands."""
-        members = alternatives(hint)
+        members = list_alternatives(hint)
         if isinstance(x, Either) or len(members) > 1:
             conditions = []
             for applies, case in cases_of(x):
@@ -258,8 +261,8 @@ class Arbitrary:
             return is_number(x) and is_truth(x) == (hint is bool)
         if isinstance(hint, type) and issubclass(hint, Enum):
             return isinstance(x, hint)
-        if isinstance(hint, type) and is_record(hint):
-            if not (isinstance(x, Struct) and x.cls is hint):
+        if isinstance(cls := class_in(hint), type) and is_record(cls):
+            if not (isinstance(x, Struct) and x.cls is cls):
                 return False
             fields = self._fields_of(hint)
             return and_(*(self.fits(x.fields[name], fields[name]) for name in fields))
@@ -282,7 +285,7 @@ def _item_of(hint: object) -> object:
         return None
     item = typing.get_args(hint)[0]
     are_records = all(
-        isinstance(member, type) and is_record(member) for member in alternatives(item)
+        isinstance(member, type) and is_record(member) for member in list_alternatives(item)
     )
     return item if item is int or are_records else None
 

@@ -11,7 +11,6 @@ from itertools import combinations
 from types import NoneType
 
 from poqi_checker.poqi_protocol.conformance.arbitrary import Arbitrary, Part
-from poqi_checker.poqi_protocol.conformance.kinds import alternatives
 from poqi_checker.symbolic.executor import Executor
 from poqi_checker.symbolic.solver import Assignment, Solver
 from poqi_checker.symbolic.terms import Bool, Expr, and_, eq, implies, le, not_, term
@@ -30,6 +29,7 @@ from poqi_checker.symbolic.values import (
     is_rewards,
     is_truth,
 )
+from poqi_common.type_hints import list_alternatives
 from poqi_core.messages.message_limits import MOST_INPUTS
 from poqi_core.messages.message_types import SignedPrediction
 
@@ -102,7 +102,7 @@ class Examples:
         if isinstance(x, Either):
             # A label is plainer than a batch, and None is plainer than a record.
             is_first = x.cases[0][0]
-            yield (1, is_first) if alternatives(part.hint)[0] is int else (3, not_(is_first))
+            yield (1, is_first) if list_alternatives(part.hint)[0] is int else (3, not_(is_first))
         elif isinstance(x, ItemSlot):
             yield 3, not_(x.there)
         elif isinstance(x, Mask):
@@ -177,7 +177,7 @@ class Examples:
 
     def _value_of(self, hint: object) -> object:
         """Return some value of a type into which the formula does not look."""
-        hint = alternatives(hint)[0]
+        hint = list_alternatives(hint)[0]
         origin = typing.get_origin(hint) or hint
         arguments = typing.get_args(hint)
         if origin is tuple and arguments[1:] == (...,):

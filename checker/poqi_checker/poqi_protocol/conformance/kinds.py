@@ -1,14 +1,13 @@
 """The kinds of steps, each of which is one formula for z3 and one entry of the cache."""
 
-import typing
 from collections.abc import Iterator
 from functools import reduce
 from operator import or_ as union
-from types import UnionType
 from typing import NamedTuple
 
 from poqi_checker.poqi_protocol.conformance.ballots import ACTIONS
 from poqi_checker.symbolic.read_sets import ReadSet
+from poqi_common.type_hints import list_alternatives
 from poqi_core.config import Config
 from poqi_core.messages.events import (
     BallotCollectionClosed,
@@ -104,13 +103,6 @@ class Proved(NamedTuple):
     actions: frozenset[str] = frozenset()
 
 
-def alternatives(hint: object) -> tuple[object, ...]:
-    """Return the members of a union, or else the one type."""
-    if typing.get_origin(hint) in (typing.Union, UnionType):
-        return typing.get_args(hint)
-    return (hint,)
-
-
 def actions_of(config: Config) -> tuple[str, ...]:
     """Return what must be possible, or else all obligations could hold because nothing happens."""
     return ACTIONS if config.has_ballots else ("relay", "decide")
@@ -122,7 +114,9 @@ def direct_kinds(config: Config, agrees: bool) -> Iterator[StepKind]:
     ``NextSample`` is left out: it gives up a sample on purpose, and only simulations have it.
     """
     others = [
-        event_type for event_type in alternatives(Event) if event_type not in (Received, NextSample)
+        event_type
+        for event_type in list_alternatives(Event)
+        if event_type not in (Received, NextSample)
     ]
     for event_type in (*_message_types(config), *others):
         yield StepKind(config, agrees, event_type)
@@ -158,5 +152,5 @@ def _own_messages(config: Config) -> tuple[type, ...]:
 def _message_types(config: Config) -> tuple[object, ...]:
     """Return each message of the protocol, and the union of all that it has to ignore."""
     own = _own_messages(config)
-    foreign = [event_type for event_type in alternatives(Message) if event_type not in own]
+    foreign = [event_type for event_type in list_alternatives(Message) if event_type not in own]
     return *own, reduce(union, foreign)

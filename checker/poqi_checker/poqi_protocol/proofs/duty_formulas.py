@@ -17,6 +17,7 @@ from poqi_checker.poqi_protocol.conformance import duties
 from poqi_checker.poqi_protocol.conformance.formulas import Formulas
 from poqi_checker.symbolic.terms import Bool, Expr, Int, fresh, term
 from poqi_checker.symbolic.values import Opaque, Struct, Value
+from poqi_common.type_hints import read_hints
 
 Node = z3.DeclareSort("Node")
 Group = z3.DeclareSort("Group")
@@ -81,7 +82,7 @@ def some_group(body: Callable[[z3.ExprRef], z3.BoolRef]) -> z3.BoolRef:
     return z3.Exists([group], z3.And(_is_group(group), of_all), patterns=[_is_group(group)])
 
 
-def _unknown(hint: type, path: str, lists: dict[int, tuple[str, type]]) -> Value:
+def _unknown(hint: object, path: str, lists: dict[int, tuple[str, type]]) -> Value:
     """Return a value of the type ``hint``; note the path and the item type of each list in it."""
     if typing.get_origin(hint) is tuple:
         nodes = Opaque("the list of all nodes", fresh())
@@ -89,7 +90,8 @@ def _unknown(hint: type, path: str, lists: dict[int, tuple[str, type]]) -> Value
         return nodes
     if hint in (int, bool, object):
         return term(f"?{path}", is_bool=hint is bool)
-    hints = typing.get_type_hints(hint)
+    assert isinstance(hint, type)
+    hints = read_hints(hint)
     fields = {
         name: _unknown(field_hint, f"{path}.{name}", lists) for name, field_hint in hints.items()
     }
@@ -111,7 +113,7 @@ def duties_by_words(function: Function) -> dict[str, Bool]:
     for counting in _THRESHOLDS:
         executor.natives[counting] = partial(threshold, counting.__name__)
     executor.natives[duties.more_than_f_turns] = executor.natives[duties.more_than_f]
-    hints = typing.get_type_hints(function)
+    hints = read_hints(function)
     arguments = [_unknown(hint, name, lists) for name, hint in hints.items() if name != "return"]
     named, problems = formulas.obligations(function, *arguments)
     assert problems is False, executor.problems

@@ -23,6 +23,7 @@ from poqi_checker.poqi_protocol.results.cache import until_edited
 from poqi_checker.poqi_protocol.results.code_digest import is_of_core, is_of_user
 from poqi_checker.printed_text import list_printed
 from poqi_common import source
+from poqi_common.type_hints import signature_of
 from poqi_common.watching_members import members_of
 from poqi_core.config import Config
 from poqi_core.messages.message_types import LABEL_MESSAGES
@@ -100,7 +101,7 @@ class _Rule:
         self.body = _parse(function)
         code = function.__code__
         self._locals = {*code.co_varnames, *code.co_cellvars}
-        self._parameters = {*inspect.signature(function, follow_wrapped=False).parameters}
+        self._parameters = {*signature_of(function, follow_wrapped=False).parameters}
 
     @cached_property
     def printed(self) -> set[ast.AST]:

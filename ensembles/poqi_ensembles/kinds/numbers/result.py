@@ -78,7 +78,7 @@ class AgreedNumbers:
     def _answered(self) -> NDArray[np.int64]:
         return np.asarray((~np.isnan(self.predictions)).sum(axis=0))
 
-    def to_frame(self, package: str = "pandas") -> DataFrame:
+    def to_frame(self, package: str = "pandas") -> "DataFrame":  # noqa: UP037
         """Return a table with a row for each sample.
 
         The table has these columns: the agreed number, ``lowest``, ``highest``, and the number that

@@ -2,8 +2,9 @@
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
-from inspect import Parameter, Signature, signature
+from inspect import Parameter, Signature
 
+from poqi_common.type_hints import signature_of
 from poqi_common.words import listed
 from poqi_ensembles.models.data_sets.collation import Arguments, usual_keys
 from poqi_ensembles.models.model import NetworkCall
@@ -20,7 +21,7 @@ class ForwardSignature:
     def __init__(self, forward: Callable[[object], object]) -> None:
         self._signature: Signature | None = None
         with suppress(TypeError, ValueError):  # A scripted network has none.
-            self._signature = signature(forward)
+            self._signature = signature_of(forward)
 
     @property
     def parameters(self) -> tuple[str, ...]:
