@@ -6,8 +6,8 @@
     python benchmarks/soak.py tests/refuters -n 2        # other options go to pytest
 
 A test names its sizes with ``tests/soaking.py``.  In a folder, the script takes the test files that
-do so, and those that draw their examples with Hypothesis or with ``trials``, as the random
-tests in ``tests/refuters`` do.  It goes on after a failure, and lists all failures at the end.
+do so, those with the mark ``each_value``, and those that draw their examples with Hypothesis or
+with ``trials``, as the refuters do.  It goes on after a failure, and lists all failures at the end.
 """
 
 import argparse
@@ -20,7 +20,7 @@ from itertools import takewhile
 from pathlib import Path
 
 TESTS = Path(__file__).parent.parent / "tests"
-CAN_GROW = re.compile(r"^from (tests\.soaking|hypothesis) import |\btrials\(", re.MULTILINE)
+CAN_GROW = re.compile(r"^from (tests\.soaking|hypothesis) import |\btrials\(|each_value", re.M)
 """Pattern that finds, in a test file, a size or a seed that this script changes."""
 
 

@@ -2,13 +2,19 @@
 
 These are all tests of a file that the command names, and of the rest those that are neither
 ``slow`` nor ``torch``.  The mark ``slow_after_first`` makes all cases of a test slow but the first.
+
+The mark ``each_value`` cuts the cross-product of a test's parameters to few cases, in which each
+value occurs at least once.  A soak runs all combinations.
 """
 
 import os
 import re
+from collections import Counter, defaultdict
 from pathlib import Path
 
 import pytest
+
+from tests.soaking import scaled
 
 _MARK_OF_A_COSTLY_FILE = re.compile(r"^pytestmark = \[?\s*pytest\.mark\.(slow|torch)\b", re.M)
 
@@ -45,9 +51,33 @@ def is_costly(item: pytest.Item) -> bool:
     return any(map(item.get_closest_marker, ("slow", "torch")))
 
 
+def list_spare_cases(cases: list[pytest.Function]) -> list[pytest.Function]:
+    """Return the cases of one test that are left over once each value has occurred."""
+    spare = {case: [(name, id(it)) for name, it in case.callspec.params.items()] for case in cases}
+    uses = Counter[tuple[str, int]]()
+
+    def rank(case: pytest.Function) -> tuple[int, int]:
+        counts = [uses[value] for value in spare[case]]
+        return -counts.count(0), sum(counts)
+
+    while spare and rank(best := min(spare, key=rank))[0]:
+        uses.update(spare.pop(best))
+    return [*spare]
+
+
+def cut_cross_products(items: list[pytest.Item]) -> None:
+    tests = defaultdict(list)
+    for item in items:
+        if item.get_closest_marker("each_value"):
+            tests[item.parent, item.originalname].append(item)
+    spare = {case for cases in tests.values() for case in list_spare_cases(cases)}
+    items[:] = scaled(ci=[item for item in items if item not in spare], soak=items)
+
+
 @pytest.hookimpl(tryfirst=True)  # Before ``-m`` selects by the marks.
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     """Give the mark, and put slow tests last, so that a quick test that fails is seen early."""
+    cut_cross_products(items)
     named_files = {path for path in list_named_paths(config) if path.is_file()}
     for item in items:
         if item.get_closest_marker("slow_after_first") and is_further_case(item):

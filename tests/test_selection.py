@@ -36,14 +36,17 @@ def write_project(folder: Path) -> None:
     settings = tomllib.loads((ROOT / "pyproject.toml").read_text("utf-8"))["tool"]["pytest"]
     (folder / "pytest.ini").write_text(
         f"[pytest]\ntestpaths = tests\naddopts = {settings['ini_options']['addopts']}\n"
-        "markers =\n default\n slow\n slow_after_first\n torch\n"
+        "markers =\n default\n each_value\n slow\n slow_after_first\n torch\n"
     )
     shutil.copy(ROOT / "tests" / "selection.py", tests / "conftest.py")
+    shutil.copy(ROOT / "tests" / "soaking.py", tests)
+    (tests / "__init__.py").touch()
     (tests / "test_a.py").write_text(TESTS)
 
 
-def run_pytest(folder: Path, words: list[str]) -> str:
+def run_pytest(folder: Path, words: list[str], **variables: str) -> str:
     alone = os.environ | {"PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1", "PYTEST_ADDOPTS": ""}
+    alone = {name: value for name, value in alone.items() if name != "POQI_SOAK"} | variables
     command = [sys.executable, "-m", "pytest", "-v", *words]
     return subprocess.check_output(command, cwd=folder, env=alone, text=True)
 
@@ -73,6 +76,15 @@ def test_only_the_first_case_of_such_a_test_is_a_default_test(tmp_path: Path) ->
     for words, expected in ([], ["a-x"]), (["-m", "slow"], ["a-y", "b-x", "b-y"]):
         printed = run_pytest(tmp_path, words)
         assert re.findall(r"\[(.+)\] PASSED", printed) == expected
+
+
+@pytest.mark.slow  # Runs pytest.
+def test_only_a_soak_runs_all_combinations_of_such_a_test(tmp_path: Path) -> None:
+    write_project(tmp_path)
+    cases = CASES.replace("slow_after_first", "each_value").replace('"ab"', '"abcd"')
+    (tmp_path / "tests" / "test_a.py").write_text(cases)
+    assert re.findall(r"\[(.+)\] PASSED", run_pytest(tmp_path, [])) == ["a-x", "b-y", "c-x", "d-y"]
+    assert run_pytest(tmp_path, [], POQI_SOAK="1").count("PASSED") == 8
 
 
 @pytest.mark.slow  # Runs pytest.

@@ -1,5 +1,6 @@
 """The history names the model that has cast each vote, whenever its file is replaced."""
 
+from tests.soaking import scaled
 import asyncio
 import hashlib
 import os
@@ -112,7 +113,7 @@ def test_waiting_requests_get_their_labels_from_the_new_model():
 @pytest.mark.parametrize("seed", seed_range(ci=1, soak=4))
 def test_models_and_nodes_restart_at_random_moments(tmp_path, monkeypatch, seed):
     async def ask(lab, client):
-        for number in range(60):
+        for number in range(scaled(ci=20, soak=60)):
             await lab.nodes[0].classify(inputs(client, number))
 
     async def scenario(lab):

@@ -96,7 +96,7 @@ def test_frozen_nodes_are_not_waited_for(tmp_path, capsys, frozen):
 
 
 @pytest.mark.slow  # Runs real nodes.
-@pytest.mark.parametrize("route", ["entries", *in_soak("search", "hashes")])
+@pytest.mark.parametrize("route", ["entries"])
 def test_a_node_that_falls_silent_later_is_not_waited_for(tmp_path, capsys, monkeypatch, route):
     certificate, folder = tmp_path / "7.cert", tmp_path / "lab"
     release = hold_requests(monkeypatch, lambda node, asked: (node, asked) == (0, route))

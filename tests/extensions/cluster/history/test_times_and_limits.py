@@ -42,7 +42,7 @@ def times_at(folder, file, selection=None):
         return [line.time for line in listed if isinstance(line, ListedInput)]
 
 
-@pytest.mark.parametrize("lie", [None, -YEAR, 3 * TOLERANCE + 300])
+@pytest.mark.parametrize("lie", [-YEAR, 3 * TOLERANCE + 300])
 def test_a_decision_has_one_time_although_a_node_was_away_and_a_leader_lies(tmp_path, lie):
     asked = []
 

@@ -1,5 +1,6 @@
 """Nodes notice if their journal was lost, damaged or written by another release."""
 
+from tests.soaking import scaled
 import asyncio
 import os
 import re
@@ -209,7 +210,7 @@ def test_nodes_that_were_all_stopped_answer_with_a_core_that_acts_otherwise(
                 monkeypatch.setattr(replica.CoreAndJournal, "recover", ignore)
 
     async def scenario(lab):
-        for release in range(1, 7):
+        for release in range(1, scaled(ci=4, soak=7)):
             asked = [lab.nodes[one].classify(inputs(release, one)) for one in range(4)]
             if release % 2:
                 await asyncio.wait(asked)

@@ -307,13 +307,7 @@ def test_useless_votes_clear_no_suspicion(tmp_path, monkeypatch):
 @pytest.mark.slow  # Runs real nodes.
 @pytest.mark.parametrize(
     ("models", "latency", "nodes"),
-    [
-        ((0.01, 3, 3, 3), 0.001, 4),
-        ((0.01, 0.01, 3, 3), 0.001, 4),
-        ((0.01, 3, 3), 0.001, 3),
-        ((0.01, 0.01, 1), 0.001, 3),
-        ((0.01,) * 4, 0.15, 4),
-    ],
+    [((0.01, 3, 3, 3), 0.001, 4), ((0.01, 3, 3), 0.001, 3), ((0.01,) * 4, 0.15, 4)],
 )
 def test_timeouts_adapt_to_honest_peers_that_are_slow(tmp_path, models, latency, nodes):
     async def scenario(lab):

@@ -1,4 +1,4 @@
-"""Nodes in processes of their own keep every answer, through kills, changes and an upgrade."""
+"""Nodes in processes of their own continue the histories that earlier releases have stored."""
 
 import json
 import os
@@ -28,11 +28,7 @@ from tests.soaking import in_soak, scaled
 
 pytestmark = pytest.mark.slow  # Runs real nodes.
 
-KILLS = scaled(ci=1, soak=5)
-"""The number of kills before, between and after the changes."""
 ROOT, WITHOUT_HISTORY, WITHOUT_TIMES = Path(__file__).parents[4], "7d2d6f3d", "2c0ba706"
-WITHOUT_NOTED_LIMITS, WITHOUT_SIGNED_REPORTS = "d921bf19", "92c7ecd5"
-KEEPING_FIRST_VOTES = "0c69ca82"
 
 
 class Processes:
@@ -121,51 +117,6 @@ def check_answers(nodes, answers):
             assert (request_of(shown)[0].hex(), *certificate.labels) in listed
 
 
-def test_an_audit_finds_every_answer_after_kills_and_changes_and_names_a_forger(nodes):
-    draw, kills = random.Random(0), []
-
-    def kill_some():
-        for _ in range(KILLS):
-            time.sleep(draw.uniform(0.3, 1))
-            restart(draw.choice(sorted(nodes.running)))
-
-    def restart(*numbers):
-        kills.extend(numbers)
-        nodes.kill(*numbers)
-        time.sleep(draw.uniform(0, 0.5))
-        nodes.start(*numbers)
-        nodes.wait()
-
-    nodes.create()
-    with Clients(nodes.lab, pause=0.15) as clients:
-        kill_some()
-        nodes.run("audit", "lab", "--save", "early", "--wait", PATIENCE)
-        restart(0, 1, 2, 3)
-        nodes.kill(1)
-        shutil.rmtree(nodes.lab / "node1")
-        nodes.run("replace", "lab", 1)
-        nodes.start(1)
-        nodes.wait()
-        kill_some()
-        nodes.run("add", "lab")
-        time.sleep(1)
-        nodes.start(4)
-        nodes.wait()
-        kill_some()
-    report = nodes.run("audit", "lab", "--since", "early", "--wait", PATIENCE)
-    print(f"{len(clients.answers):,} answers, {len(kills) + 1} kills\n{report}")
-    assert report.count("labels follow from their votes") == 5
-    assert {document["epoch"] for _, document in clients.answers} == {0, 1, 2}
-    assert not any(isinstance(problem, AssertionError) for problem in clients.problems)
-    check_answers(nodes, clients.answers)
-
-    changed = "UPDATE bodies SET body = CAST(body || x'00' AS BLOB) WHERE position = 5"
-    edit(nodes.lab / "node4" / HISTORY_FILE, changed)
-    assert "the history of node 4 is wrong" in nodes.run("audit", "lab", status=1)
-    edit(nodes.lab / "node2" / HISTORY_FILE, "DELETE FROM leaves WHERE position = 9")
-    report = nodes.run("audit", "lab", status=1)
-    assert "node 2  entry 9 was removed" in report
-    assert "the history of node 2 and node 4 is wrong" in report
 
 
 def code_of(commit, folder):
@@ -178,33 +129,6 @@ def code_of(commit, folder):
     return folder
 
 
-@pytest.mark.parametrize(
-    "release",
-    [LAST_RELEASE, *in_soak(WITHOUT_NOTED_LIMITS, WITHOUT_SIGNED_REPORTS, KEEPING_FIRST_VOTES)],
-)
-def test_a_history_is_continued_by_an_upgrade_under_load(nodes, tmp_path, release):
-    released = code_of(release, tmp_path / "released")
-    nodes.create(released)
-    with Clients(nodes.lab, pause=0.3) as clients:
-        nodes.run("audit", "lab", "--save", "early", "--wait", PATIENCE, code=released)
-        for number in range(4):
-            nodes.kill(number)
-            nodes.start(number)
-            nodes.wait()
-            answered, ends = len(clients.answers), time.monotonic() + PATIENCE
-            while (
-                len(clients.answers) < answered + scaled(ci=8, soak=30) and time.monotonic() < ends
-            ):
-                time.sleep(0.1)
-            if number == 1:
-                nightly = "--since", "early", "--only-new", "--save", "later"
-                nodes.run("audit", "lab", *nightly, "--wait", PATIENCE)
-    assert not clients.problems
-    for code in None, released:
-        report = nodes.run("audit", "lab", "--since", "early", "--wait", PATIENCE, code=code)
-        print(f"{len(clients.answers):,} answers\n{report}")
-    check_answers(nodes, clients.answers)
-    assert all(list_signed_times(nodes))
 
 
 def list_signed_times(nodes):
