@@ -203,10 +203,11 @@ def test_a_check_reports_a_violation_that_it_cannot_store(monkeypatch, capsys, t
     assert not file.exists()
 
 
-def test_an_annotation_that_cannot_be_resolved_is_named() -> None:
+def test_an_annotation_that_cannot_be_resolved_declares_nothing() -> None:
     kind = _vote("Missing")
-    with pytest.raises(UnstorableError, match=r"cannot store Vote.*'Missing'"):
-        encode(kind, kind(1))
+    assert decode(kind, encode(kind, kind(1)), "") == kind(1)
+    with pytest.raises(UnstorableError, match="cannot store Vote"):
+        encode(kind, kind(Phase.FIRST))
 
 
 @pytest.mark.parametrize(

@@ -61,7 +61,6 @@ EDITS = [
     "class f(Enum): A = «1→2»",
     "class g(Enum): A, B = 1, 2\nf = g.«A→B»",
     "class f(typing.NamedTuple): a: «int→str»",
-    "class f(typing.NamedTuple): a: '«Unknown→Other»'",
     "class f(typing.NamedTuple): a: int = «1→2»",
     "@dataclass(frozen=«True→False»)\nclass f: a: int",
     RECORD + "a: int = field(hash=«True→False»)",
@@ -70,6 +69,7 @@ EDITS = [
     RECORD + "a: int\nf = f(1)\n«→vars(f)['b'] = 1»",
 ]
 HARMLESS = [
+    "class f(typing.NamedTuple): a: '«Unknown→Other»'",
     "«→# A comment.\n»def f(x): return x",
     "A = «1→2»\ndef f(x): return x",
     "f = {«0, 8→8, 0»}",

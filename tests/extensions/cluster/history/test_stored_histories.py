@@ -117,8 +117,6 @@ def check_answers(nodes, answers):
             assert (request_of(shown)[0].hex(), *certificate.labels) in listed
 
 
-
-
 def code_of(commit, folder):
     """Unpack an earlier release into a new folder."""
     archive = subprocess.run(["git", "archive", commit], cwd=ROOT, capture_output=True)
@@ -127,8 +125,6 @@ def code_of(commit, folder):
     folder.mkdir()
     subprocess.run(["tar", "-x"], cwd=folder, input=archive.stdout, check=True)
     return folder
-
-
 
 
 def list_signed_times(nodes):
