@@ -5,19 +5,17 @@ faster.
 """
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from llvmlite import ir
 from numba import njit, types
+from numba.core.base import BaseContext
+from numba.core.typing import Signature
 from numba.extending import intrinsic
 
-if TYPE_CHECKING:
-    from numba.core.base import BaseContext
-    from numba.core.typing import Signature
-
-    Emit = Callable[[ir.IRBuilder, ir.Value, list[ir.Value]], ir.Value]
-    Code = Callable[[BaseContext, ir.IRBuilder, Signature, list[ir.Value]], ir.Value]
-    Typed = tuple[Signature, Code]
+# numba evaluates the hints of an intrinsic, so all their names must exist at run time.
+type Emit = Callable[[ir.IRBuilder, ir.Value, list[ir.Value]], ir.Value]
+type Code = Callable[[BaseContext, ir.IRBuilder, Signature, list[ir.Value]], ir.Value]
+type Typed = tuple[Signature, Code]
 
 _WORD_BYTES = 8
 

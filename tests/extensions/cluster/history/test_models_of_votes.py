@@ -1,6 +1,5 @@
 """The history names the model that has cast each vote, whenever its file is replaced."""
 
-from tests.soaking import scaled
 import asyncio
 import hashlib
 import os
@@ -18,7 +17,7 @@ from poqi_cluster.models.worker import ModelProcess
 from tests.extensions.cluster.helpers.cluster_world import PATIENCE, QuickModel, inputs, run_lab
 from tests.extensions.cluster.helpers.histories import create_single, files_of, one_history
 from tests.extensions.cluster.helpers.simulated_cluster import run_simulated
-from tests.soaking import seed_range
+from tests.soaking import scaled, seed_range
 
 
 class Versioned(QuickModel):

@@ -2,8 +2,6 @@
 
 import json
 import os
-import random
-import shutil
 import subprocess
 import time
 from contextlib import closing, suppress
@@ -16,15 +14,11 @@ from poqi.client import Cluster
 from poqi_cluster.certificate import answer_bytes, verify
 from poqi_cluster.history.entry import signed_time
 from poqi_cluster.history.reader import HistoryReader
-from poqi_cluster.history.store import HISTORY_FILE
 from poqi_cluster.history.tree import TILE, digest
 from poqi_cluster.inputs import request_of
 from poqi_cluster.membership.epochs import read_epochs
 from tests.extensions.cluster.helpers.clients_without_pause import POQI, Clients
 from tests.extensions.cluster.helpers.cluster_world import PATIENCE, free_port
-from tests.extensions.cluster.helpers.histories import edit
-from tests.extensions.cluster.helpers.released_nodes import LAST_RELEASE
-from tests.soaking import in_soak, scaled
 
 pytestmark = pytest.mark.slow  # Runs real nodes.
 

@@ -1,6 +1,5 @@
 """Nodes notice if their journal was lost, damaged or written by another release."""
 
-from tests.soaking import scaled
 import asyncio
 import os
 import re
@@ -31,6 +30,7 @@ from tests.extensions.cluster.helpers.cluster_world import (
 )
 from tests.extensions.cluster.helpers.histories import stop_the_clock
 from tests.extensions.cluster.helpers.simulated_cluster import run_simulated
+from tests.soaking import scaled
 
 OUTAGE = Path(__file__).parents[3] / "released" / "d83d1e6" / "outage.zip"
 
