@@ -27,10 +27,10 @@ CROWD = {
 
 
 def question():
-    """Return a question with the name of an engine that all releases up to 0.22 take."""
+    """Return a question for the search by views, which releases up to 0.22 called ``composed``."""
     asked = import_module("poqi_checker.question").Question
     patterns = import_module("poqi_checker.instance").parse_patterns("?AAB")
-    return asked(4, 1, network="asynchronous", engine="composed", predictions=patterns, views=1)
+    return asked(4, 1, network="asynchronous", engine="views", predictions=patterns, views=1)
 
 
 CALLS = {
