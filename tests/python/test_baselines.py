@@ -130,7 +130,7 @@ def test_no_other_point_is_nearer_to_all_outputs(seed: int, nodes: int, scale: f
 @pytest.mark.parametrize("form", ["scores", "votes", "simulated votes", "a crowd"])
 def test_no_baseline_changes_its_label_with_the_true_label_of_that_sample(form):
     names = ["weighted_average", "majority", "median", "trimmed_mean", "geometric_median"]
-    for seed in seed_range(ci=2, soak=50):
+    for seed in seed_range(ci=1, soak=50):
         random = np.random.default_rng(seed)
         true, scores = random.integers(3, size=8), random.dirichlet(np.ones(3), (12, 8))
         votes = scores.argmax(axis=2).astype(object)

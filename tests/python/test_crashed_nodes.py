@@ -64,7 +64,7 @@ def list_figures(result):
 @pytest.mark.slow
 def test_the_outputs_of_a_crashed_node_change_nothing_else():
     met = set()
-    for seed in seed_range(ci=15, soak=300):
+    for seed in seed_range(ci=4, soak=300):
         random = np.random.default_rng(seed)
         nodes, profile = int(random.integers(4, 6)), PROFILES[seed % 5]
         form = ("scores", "votes", "votes for many classes")[seed % 3]
@@ -239,7 +239,7 @@ def test_a_trace_replays_and_says_how_it_stores_the_crashed_node(liars, kind, tm
 @pytest.mark.slow
 def test_a_trace_has_the_decisions_of_its_evaluation(tmp_path):
     met, path = set(), tmp_path / "run.itf.json"
-    for seed in seed_range(ci=10, soak=200):
+    for seed in seed_range(ci=3, soak=200):
         random = np.random.default_rng(seed)
         crashed, liar = random.permutation(5)[:2].tolist()
         result = poqi.evaluate(

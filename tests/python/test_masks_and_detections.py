@@ -14,6 +14,7 @@ from numpy.typing import ArrayLike, NDArray
 from PIL import Image
 
 import poqi
+from tests.soaking import scaled
 
 WIDE = np.arange(12).reshape(3, 4) % 5
 MASKS = {"wide": WIDE, "tall": WIDE.T}
@@ -61,7 +62,7 @@ def agreed_masks(*models: object) -> poqi.AgreedMasks:
 
 
 @pytest.mark.slow  # Tries many drawn inputs.
-@settings(max_examples=60)
+@settings(max_examples=scaled(ci=15, soak=60))
 @given(st.lists(DETECTIONS | ANYTHING, min_size=2, max_size=2) | ANYTHING, st.integers(0, 3))
 def test_whatever_boxes_one_model_gives_the_others_agree_as_before(lie: object, liar: int) -> None:
     with warnings.catch_warnings(action="ignore", category=UserWarning):
@@ -77,7 +78,7 @@ def test_whatever_boxes_one_model_gives_the_others_agree_as_before(lie: object, 
 
 
 @pytest.mark.slow  # Tries many drawn inputs.
-@settings(max_examples=60)
+@settings(max_examples=scaled(ci=15, soak=60))
 @given(
     st.dictionaries(st.sampled_from([*MASKS, "other"]), PICTURES | ANYTHING) | PICTURES | ANYTHING,
     st.integers(0, 3),

@@ -135,7 +135,7 @@ def draw_run(seed, profile, attack):
 @pytest.mark.slow
 def test_the_answers_of_a_liar_change_no_recorded_figure():
     met = set()
-    for seed, profile, attack in product(seed_range(ci=2, soak=30), PROFILES, ATTACKS):
+    for seed, profile, attack in product(seed_range(ci=1, soak=30), PROFILES, ATTACKS):
         random, one, liar, arguments = draw_run(seed, profile, attack)
         other = one.copy()
         other[liar] = random.dirichlet(np.ones(4), one.shape[1])
@@ -173,6 +173,7 @@ def test_the_record_is_the_evidence_on_which_the_core_settles(monkeypatch):
 
 
 @pytest.mark.slow
+@pytest.mark.each_value
 @pytest.mark.parametrize("profile", ["hardened", "synchronous"])
 @pytest.mark.parametrize("attack", ATTACKS)
 def test_no_further_liar_changes_a_label_that_is_said_to_hold(profile, attack):

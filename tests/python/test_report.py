@@ -17,6 +17,7 @@ from hypothesis import strategies as st
 from PIL import Image
 
 import poqi
+from tests.soaking import scaled
 
 VOTES = {
     "ann": ["cat", "dog", "fox", "a"],
@@ -162,7 +163,7 @@ NASTY = st.lists(
 
 
 @pytest.mark.slow  # Tries many drawn inputs.
-@settings(max_examples=20)
+@settings(max_examples=scaled(ci=5, soak=20))
 @given(NASTY)
 def test_no_name_or_text_changes_the_structure_of_the_page(text: str) -> None:
     def page(name: str) -> str:

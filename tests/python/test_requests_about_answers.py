@@ -21,6 +21,7 @@ from poqi.main import main
 from poqi.options.answers import read_source, spell_source
 from poqi_common.errors import CommandError
 from poqi_runner.errors import DataError
+from tests.soaking import scaled
 
 TRUTH = ["dog", "cat", "fox", "dog"]
 VOTES = {"ann": TRUTH, "bob": TRUTH, "eve": TRUTH, "joe": ["dog", "fox", "cat", "dog"]}
@@ -129,7 +130,7 @@ CALLS = {
 
 @pytest.mark.slow_after_first
 @pytest.mark.parametrize("function", CALLS)
-@settings(max_examples=15)
+@settings(max_examples=scaled(ci=4, soak=15))
 @given(data=st.data())
 def test_a_command_and_its_function_build_one_request(function, data):
     drawn = data.draw(CALLS[function])

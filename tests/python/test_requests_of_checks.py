@@ -29,6 +29,7 @@ from poqi.main import main
 from poqi.options.search import read_check
 from poqi_common.errors import CommandError
 from poqi_core.properties import property_named
+from tests.soaking import scaled
 
 READERS = {"check": read_check, "simulate": read_request}
 
@@ -130,7 +131,7 @@ def check_both_ways(command: str, named: dict, options: str) -> None:
 
 
 @pytest.mark.parametrize("command", ARGUMENTS)
-@settings(max_examples=40)
+@settings(max_examples=scaled(ci=10, soak=40))
 @given(data=st.data())
 def test_drawn_arguments_give_one_request_both_ways(command: str, data) -> None:
     names = data.draw(st.sets(st.sampled_from(sorted(ARGUMENTS[command])), max_size=5))

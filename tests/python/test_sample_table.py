@@ -25,7 +25,7 @@ from poqi_runner.simulation.run import Simulation
 from poqi_runner.simulation.spot_checks import CacheDiffersError, SpotCheck
 from tests.checker.helpers.edited_functions import edit
 from tests.selection import as_slow
-from tests.soaking import seed_range
+from tests.soaking import scaled, seed_range
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
 
@@ -92,7 +92,7 @@ def test_the_table_adds_up_under_an_attack(profile: str) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("profile", PROFILES)
 def test_the_table_adds_up_for_any_network_and_attack(profile: str) -> None:
-    for seed in seed_range(ci=6, soak=200):
+    for seed in seed_range(ci=2, soak=200):
         check_sums(draw_evaluation(profile, seed))
 
 
@@ -219,7 +219,7 @@ def test_nodes_that_run_an_edit_in_place_of_the_count_get_no_columns(monkeypatch
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", range(scaled(ci=2, soak=8)))
 def test_the_views_are_those_that_the_first_honest_node_goes_through(seed, monkeypatch) -> None:
     result, views = draw_evaluation("paper", seed), defaultdict(set)
     frame, first = result.to_frame(), result.vote.run.honest[0].node

@@ -41,8 +41,9 @@ def steps(monkeypatch):
     return plain.step
 
 
+@pytest.mark.each_value
 @pytest.mark.parametrize("profile", ["hardened", "synchronous"])
-@pytest.mark.parametrize("seeds", [range(1), *as_slow(seed_range(ci=12, soak=300))])
+@pytest.mark.parametrize("seeds", [range(1), *as_slow(seed_range(ci=3, soak=300))])
 def test_nodes_decide_what_the_count_does_unless_scores_break_a_tie(profile, seeds, steps) -> None:
     for seed in seeds:
         nodes = 4 + seed % 4

@@ -60,7 +60,7 @@ def evaluate(answers, truth, **options):
 
 @pytest.mark.slow
 def test_labels_stay_with_their_rows_whatever_is_done_to_the_table():
-    for seed in seed_range(ci=12, soak=600):
+    for seed in seed_range(ci=3, soak=600):
         random = np.random.default_rng(seed)
         table = build_table(IDS[seed % len(IDS)](40, random))
         for step in random.choice(STEPS, random.integers(4)):
@@ -102,6 +102,7 @@ def test_an_equal_index_of_another_name_is_not_that_of_the_frame():
 
 
 @pytest.mark.slow_after_first
+@pytest.mark.each_value
 @pytest.mark.parametrize("kind", [None, "texts"])
 @pytest.mark.parametrize(("moved", "stops"), [(2, True), (4, True), (5, False), (30, False)])
 def test_the_models_decide_an_open_order_only_by_a_clear_lead(moved, stops, kind):

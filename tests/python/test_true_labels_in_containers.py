@@ -83,6 +83,7 @@ def test_an_evaluation_is_the_same_for_any_container(form: str) -> None:
 
 @pytest.mark.slow
 @pytest.mark.filterwarnings("ignore::UserWarning")
+@pytest.mark.each_value
 @pytest.mark.parametrize("function", FIGURES)
 @pytest.mark.parametrize(
     "form",

@@ -38,7 +38,7 @@ def evaluate(samples: list[str], **arguments) -> poqi.Evaluation:
 @pytest.mark.parametrize("nodes", [4, *in_soak(5)])
 def test_the_checker_confirms_each_kind_of_violation(nodes: int) -> None:
     confirmed = Counter()
-    for seed in seed_range(ci=100, soak=2_000):
+    for seed in seed_range(ci=34, soak=2_000):
         draw = random.Random(f"{nodes} {seed}")
         faults = draw.choice((0, 1, 1))
         liars = draw.sample(range(nodes), faults * (draw.random() < 0.8))

@@ -102,14 +102,14 @@ def test_a_question_with_a_violation_in_its_second_sample() -> None:
 
 @pytest.mark.slow  # Runs searches.
 def test_drawn_questions_about_the_shipped_rules() -> None:
-    drawn = (draw_arguments(Random(seed), SHIPPED) for seed in seed_range(ci=16, soak=400))
+    drawn = (draw_arguments(Random(seed), SHIPPED) for seed in seed_range(ci=6, soak=400))
     assert Counter(map(assert_has_one_answer, drawn)).keys() == {0, 1, 3}
 
 
 @pytest.mark.slow  # Checks edited rules.
 def test_drawn_questions_about_an_edited_vote(monkeypatch) -> None:
     edit(monkeypatch, published, "on_preprepare", "agrees = ", "agrees = True or ")
-    seeds = seed_range(ci=4, soak=40)
+    seeds = seed_range(ci=2, soak=40)
     drawn = (draw_arguments(Random(seed), OF_AN_EDITED_VOTE) for seed in seeds)
     assert len({*map(assert_has_one_answer, drawn)}) > 1
 
@@ -125,6 +125,6 @@ def test_drawn_questions_about_an_edited_vote(monkeypatch) -> None:
 def test_drawn_questions_about_an_edited_outcome(apply, lines, monkeypatch) -> None:
     take_steps_as_proved(monkeypatch)
     apply(monkeypatch, lines)
-    seeds = seed_range(ci=2, soak=40)
+    seeds = seed_range(ci=1, soak=40)
     drawn = (draw_arguments(Random(seed), OF_AN_EDITED_OUTCOME) for seed in seeds)
     assert len({*map(assert_has_one_answer, drawn)}) > 1

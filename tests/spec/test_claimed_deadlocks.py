@@ -37,6 +37,7 @@ CUTS = [
 """What is drawn, and the only reason why the replay finds no deadlock at the cut, or ``stuck``."""
 
 
+@pytest.mark.each_value
 @pytest.mark.parametrize("seed", seed_range(ci=1, soak=10))
 @pytest.mark.parametrize("cut", CUTS)
 def test_tlc_and_the_replay_agree_on_a_cut_run(cut: str, seed: int) -> None:

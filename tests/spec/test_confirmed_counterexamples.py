@@ -59,6 +59,7 @@ KINDS = [
 """The profile, network, fault and method of each drawn counterexample."""
 
 
+@pytest.mark.each_value
 @pytest.mark.parametrize("seed", seed_range(ci=1, soak=10))
 @pytest.mark.parametrize("kind", KINDS)
 def test_tlc_confirms_drawn_counterexamples(kind: str, seed: int) -> None:

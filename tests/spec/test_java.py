@@ -109,6 +109,7 @@ NO_SYSTEM_MEMORY = "# There is insufficient memory for the Java Runtime Environm
 
 
 @pytest.mark.slow
+@pytest.mark.each_value
 @pytest.mark.parametrize(
     ("printed", "status", "cause", "setting"),
     [

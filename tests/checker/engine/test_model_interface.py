@@ -76,7 +76,7 @@ def expected(system: RandomSystem, observer: EverShown[str]) -> Expected:
 @pytest.mark.parametrize("engine", ENGINES)
 def test_verdicts_and_lengths_are_those_of_a_plain_search(engine: str) -> None:
     for_ever = 0
-    for seed in seed_range(ci=40, soak=500):
+    for seed in seed_range(ci=14, soak=500):
         random = Random(seed)
         system = RandomSystem(random)
         observer = random_properties(random, len(system.processes))

@@ -16,6 +16,7 @@ from random import Random
 import pytest
 
 from poqi_common.parallel import in_background, in_order, in_processes
+from tests.soaking import scaled
 
 LARGER_THAN_A_PIPE = 1 << 20
 
@@ -29,7 +30,7 @@ def nothing_is_left():
 
 
 @pytest.mark.slow  # Starts worker processes.
-@pytest.mark.parametrize("seed", range(6))
+@pytest.mark.parametrize("seed", range(scaled(ci=2, soak=6)))
 def test_a_pool_that_is_closed_at_any_moment_has_given_the_right_results(seed):
     random = Random(seed)
     sizes = [random.choice([0, 1, LARGER_THAN_A_PIPE]) for _ in range(random.randrange(12))]

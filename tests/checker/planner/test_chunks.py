@@ -197,6 +197,7 @@ def test_each_chunk_comes_once_and_in_order_whatever_memory_it_needs(seed) -> No
 
 
 @pytest.mark.slow  # Forks workers.
+@pytest.mark.each_value
 @pytest.mark.parametrize("is_remote", [False, True])
 @pytest.mark.parametrize(("needed", "end"), [(400, None), (1000, None), (1001, Resource.MEMORY)])
 def test_workers_lose_no_verdict_that_one_process_has_the_memory_for(

@@ -62,7 +62,7 @@ def test_cases_that_share_their_outcomes_find_the_same_as_each_alone(monkeypatch
     asked = properties_named(["decided-validity", "acceptance", "reward-consistency"])
     question = Question(4, 1, HARDENED, samples=3, properties=asked, has_edited_outcome=True)
     random, shared, verdicts = Random(0), EvidenceEngine(), set()
-    for _ in range(scaled(ci=4, soak=8)):
+    for _ in range(scaled(ci=2, soak=8)):
         case = draw_instance(replace(question, byzantine=(1,)), random)
         together, alone = (
             engine.answer(question, case, asked, Budget(), is_proved=True).findings

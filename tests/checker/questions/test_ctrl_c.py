@@ -15,6 +15,7 @@ QUESTION = asked("validity,agreement,termination", labels=3, byzantine=(0,))
 
 
 @pytest.mark.slow  # Runs a search.
+@pytest.mark.each_value
 @pytest.mark.parametrize("handling", [ctrl_c_ends_searches, nullcontext], ids=["command", "python"])
 @pytest.mark.parametrize(
     ("module", "name", "expected"),

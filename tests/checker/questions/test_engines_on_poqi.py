@@ -38,7 +38,7 @@ def assert_same_answers(question: Question, one: QuestionResult, other: Question
 def test_every_engine_gives_the_same_verdicts_and_lengths() -> None:
     most_nodes, states = scaled(ci=(3, 300), soak=(4, 1_000))
     violated: set[str] = set()
-    seeds, compared = seed_range(ci=9, soak=24, first=922), 0
+    seeds, compared = seed_range(ci=3, soak=24, first=922), 0
     for seed in count(seeds.start):
         question = random_question(Random(seed), most_nodes=most_nodes)
         if seed % 4 == 0 and question.readings.agree_on == "label":

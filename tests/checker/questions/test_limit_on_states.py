@@ -22,6 +22,7 @@ def answered(question, **limits):
     return replace(answer(question, Limits(shortest_work=0, shrinks=False, **limits)), seconds=0)
 
 
+@pytest.mark.each_value
 @pytest.mark.parametrize("fault", [NONE, SILENCE, CRASH, BYZANTINE], ids=lambda fault: fault.name)
 @pytest.mark.parametrize("seed", seed_range(ci=1, soak=5))
 def test_a_drawn_limit(fault, seed) -> None:

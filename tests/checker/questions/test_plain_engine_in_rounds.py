@@ -181,7 +181,7 @@ def draw_question(random: Random, nodes: int, samples: int, views: int | None) -
 @pytest.mark.parametrize("size", [(3, 1, 1), (3, 2, 1), *in_soak((4, 1, 2), (4, 2, 1))], ids=str)
 def test_it_refutes_no_holds_under_drawn_readings(size: tuple[int, int, int]) -> None:
     confirmed = Counter()
-    for seed in seed_range(ci=4, soak=8):
+    for seed in seed_range(ci=2, soak=8):
         confirmed += compare_with_the_default(draw_question(Random(f"{size} {seed}"), *size))
     assert confirmed
 
@@ -203,7 +203,7 @@ CONDITIONS = "True", "node.is_primary", "node.state.view == 1", "node.log.object
 
 def test_it_refutes_no_holds_of_drawn_edits() -> None:
     confirmed = Counter()
-    for random in map(Random, seed_range(ci=2, soak=40)):
+    for random in map(Random, seed_range(ci=1, soak=40)):
         function, old, new = random.choice(EDITS)
         with pytest.MonkeyPatch.context() as patch:
             edit(patch, published, function, old, new.format(random.choice(CONDITIONS)))

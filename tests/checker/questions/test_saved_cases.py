@@ -147,7 +147,7 @@ def test_a_resumed_check_searches_only_the_other_cases(question, searches, tmp_p
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", seed_range(ci=12, soak=400))
+@pytest.mark.parametrize("seed", seed_range(ci=4, soak=400))
 def test_drawn_questions_that_are_stopped_at_drawn_cases(seed, searches, tmp_path) -> None:
     random = Random(seed)
     compare_with_one_go(draw_question(random), tmp_path, searches, random)

@@ -125,7 +125,7 @@ def list_usual_places(module, readings) -> list[tuple[str, int]]:
 @pytest.mark.usefixtures("_little_work")
 @pytest.mark.parametrize(("module", "readings"), [(published, PAPER), (hardened, HARDENED)])
 def test_a_drawn_branch_is_named_exactly_if_it_never_runs(module, readings, monkeypatch) -> None:
-    for seed in seed_range(ci=3, soak=200):
+    for seed in seed_range(ci=1, soak=200):
         random = Random(seed)
         function, line = random.choice(list_usual_places(module, readings))
         network = random.choice(["rounds", "asynchronous"])
@@ -231,6 +231,7 @@ def test_only_steps_of_the_question_count(function, condition, options, is_reach
 
 
 @pytest.mark.slow
+@pytest.mark.each_value
 @pytest.mark.parametrize(
     "options",
     [{}, {"network": "asynchronous"}, {"network": "lossy", "losses": 1}, {"engine": "reduced"}],

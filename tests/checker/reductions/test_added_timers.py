@@ -103,6 +103,7 @@ def test_the_compiled_engine_lets_an_added_timer_expire(monkeypatch) -> None:
     assert_violated(idle(engine="fast"))
 
 
+@pytest.mark.each_value
 @pytest.mark.parametrize("options", [{"network": "rounds"}, {"engine": "reduced"}], ids=str)
 @pytest.mark.parametrize("kind", list(TIMERS)[1:])
 def test_a_timer_expires_with_the_fields_that_it_has(kind, options, monkeypatch) -> None:

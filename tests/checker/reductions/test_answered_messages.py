@@ -164,6 +164,7 @@ def play_planned(player: Player, case, random: Random) -> None:
 
 
 @pytest.mark.slow_after_first
+@pytest.mark.each_value
 @pytest.mark.parametrize("play", [play_uniformly, play_planned])
 @pytest.mark.parametrize("network", ["asynchronous", "rounds"])
 @pytest.mark.parametrize("act", [COMMITS, DECIDES], ids=["sends", "records"])

@@ -229,7 +229,7 @@ HIDDEN_MESSAGES = {
 
 
 @pytest.mark.slow  # Tests edited rules.
-@pytest.mark.parametrize("seed", seed_range(ci=4, soak=40))
+@pytest.mark.parametrize("seed", seed_range(ci=2, soak=40))
 def test_a_drawn_rule_for_a_rare_state_is_noticed(seed, monkeypatch) -> None:
     state, message = Random(seed).choice([*product(RARE_STATES, HIDDEN_MESSAGES)])
     decide_if(monkeypatch, f"{message} and {state}")

@@ -65,6 +65,7 @@ def test_the_shipped_validation_refuses_them(monkeypatch) -> None:
     assert list_lies() == shipped
 
 
+@pytest.mark.each_value
 @pytest.mark.parametrize("name", IN_VIEWS)
 @pytest.mark.parametrize(
     "condition",

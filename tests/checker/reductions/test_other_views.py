@@ -168,10 +168,11 @@ def search_plainly(question: Question, most: int) -> dict[str, int | None] | Non
 
 
 @pytest.mark.slow
+@pytest.mark.each_value
 @pytest.mark.parametrize("network", ["asynchronous", "rounds"])
 @pytest.mark.parametrize("change", [{"other_view": "vote"}, {"reward": "set"}], ids=["vote", "set"])
 def test_the_engines_agree_with_a_plain_search(change: dict[str, str], network: str) -> None:
-    seeds, compared = seed_range(ci=4, soak=80), 0
+    seeds, compared = seed_range(ci=2, soak=80), 0
     for seed in count(seeds.start):
         question = draw_question(Random(seed), replace(PAPER, **change), network)
         if (plain := search_plainly(question, scaled(ci=700, soak=1_000))) is None:

@@ -62,6 +62,7 @@ def test_composed_views_have_the_records_of_two_samples() -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.each_value
 @pytest.mark.parametrize("lossy", [False, True], ids=["rounds", "lossy"])
 @pytest.mark.parametrize("fault", FAULTS)
 def test_rounds_have_the_shortest_runs_of_a_plain_search(fault: str, lossy: bool) -> None:

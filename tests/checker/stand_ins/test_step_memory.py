@@ -95,6 +95,7 @@ USES = {
 }
 
 
+@pytest.mark.each_value
 @pytest.mark.parametrize("use", USES)
 @pytest.mark.parametrize("states", [(START, OTHER), (OTHER, START)], ids=["forth", "back"])
 def test_no_use_of_a_state_goes_unseen(use: str, states, monkeypatch) -> None:

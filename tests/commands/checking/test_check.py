@@ -125,6 +125,7 @@ def test_four_of_seven_is_a_dead_zone(capsys: Capture) -> None:
     assert "no honest step is left" in str(result["conjunct"])
 
 
+@pytest.mark.each_value
 @pytest.mark.parametrize(
     ("budget", "resource"), [("--max-states 3", "states"), ("--max-seconds 0.000001", "time")]
 )

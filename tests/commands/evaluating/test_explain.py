@@ -174,7 +174,7 @@ def test_more_drawn_samples_have_every_violation() -> None:
 def test_drawn_samples_are_explained_under_the_rules_as_printed() -> None:
     seen = set()
     for seed, profile in zip(
-        seed_range(ci=9, soak=200), cycle(("paper", "experiments", "literal"))
+        seed_range(ci=3, soak=200), cycle(("paper", "experiments", "literal"))
     ):
         seen.update(_compare_drawn_samples(seed, profile, other_view="vote", reward="set"))
     assert seen >= {"", "termination"}

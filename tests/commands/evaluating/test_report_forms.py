@@ -78,6 +78,7 @@ PANELS = {"long": [f"{LONG}{n}" for n in range(4)], "many": [f"network_{n}" for 
 
 
 @pytest.mark.slow  # Tries many forms of input.
+@pytest.mark.each_value
 @pytest.mark.parametrize("panel", PANELS)
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_vote_on_any_answers_fits_and_names_its_profile(kind: str, panel: str, poqi) -> None:
@@ -153,6 +154,7 @@ PROMISES = {
 
 
 @pytest.mark.slow  # Simulates nodes.
+@pytest.mark.each_value
 @pytest.mark.parametrize(
     "options", ["", "--profile hardened", "--weights learned", "--faulty-nodes 1", "--model"]
 )
@@ -250,6 +252,7 @@ def save_digits(labels_of) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.each_value
 @pytest.mark.parametrize("command", ["evaluate --profile hardened", "robustness"])
 @pytest.mark.parametrize(
     ("labels_of", "said", "label_of_1"),

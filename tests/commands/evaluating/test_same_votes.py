@@ -34,7 +34,7 @@ def drawn(seed: int) -> tuple[np.ndarray, np.ndarray]:
 
 @pytest.mark.slow  # Computes certificates.
 @pytest.mark.filterwarnings("ignore::UserWarning")
-@pytest.mark.parametrize("seed", [*seed_range(ci=2, soak=24), A_LIAR_HAS_NO_ANSWER])
+@pytest.mark.parametrize("seed", [*seed_range(ci=1, soak=24), A_LIAR_HAS_NO_ANSWER])
 def test_all_commands_count_the_votes_of_agree(
     seed: int, tmp_path: Path, capsys, monkeypatch
 ) -> None:

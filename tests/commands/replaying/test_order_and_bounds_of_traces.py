@@ -105,6 +105,7 @@ def test_shrinking_another_run_says_nothing_of_an_order(tmp_path, capsys) -> Non
 
 
 @pytest.mark.slow
+@pytest.mark.each_value
 @pytest.mark.parametrize(
     "command",
     [
@@ -181,7 +182,7 @@ def draw_trace(random: Random) -> Trace:
 @pytest.mark.slow
 def test_a_suggested_check_keeps_the_network_faults_and_bounds_or_says_why_not() -> None:
     reasons, kept = set(), set()
-    for seed in seed_range(ci=300, soak=5_000):
+    for seed in seed_range(ci=75, soak=5_000):
         random = Random(seed)
         trace = draw_trace(random)
         run = trace.run

@@ -65,6 +65,7 @@ def test_a_written_trace_is_shown_replayed_shrunk_and_explored(trace, asked, cap
     assert (type(nothing).__name__, nothing.value) == ("NoneType", "U_OF_UNIT")
 
 
+@pytest.mark.each_value
 @pytest.mark.parametrize("command", [["trace", "replay"], ["trace", "shrink"], ["explore"]])
 @pytest.mark.parametrize(
     "named", ["tiny.py", "tiny.py:protocol", "../far.py", "link.py", "ABSOLUTE"]

@@ -179,6 +179,7 @@ def test_a_terminal_gets_the_shorter_run_as_text(tmp_path: Path, monkeypatch, ca
 
 
 @pytest.mark.slow
+@pytest.mark.each_value
 @pytest.mark.parametrize("name", ["split", "deadlock", "support-1"])
 @pytest.mark.parametrize("command", ["show", "show --svg out.svg", "blame", "trace replay"])
 def test_the_output_fits_80_columns(command, name, larger_reward, tmp_path, monkeypatch, capsys):

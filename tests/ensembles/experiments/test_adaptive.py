@@ -73,7 +73,8 @@ def draw_learner(random):
 
 
 @pytest.mark.slow_after_first
-@pytest.mark.parametrize("seed", seed_range(ci=2, soak=100))
+@pytest.mark.each_value
+@pytest.mark.parametrize("seed", seed_range(ci=1, soak=100))
 @pytest.mark.parametrize("is_inside", [False, True])
 def test_adaptive_harms_a_rule_that_learns_as_much_as_tipping_close_votes(
     is_inside, seed, drawn, experiment
@@ -111,7 +112,7 @@ def draw_outputs(random, are_votes):
 
 
 @pytest.mark.slow  # Runs experiments.
-@pytest.mark.parametrize("seed", seed_range(ci=6, soak=300))
+@pytest.mark.parametrize("seed", seed_range(ci=2, soak=300))
 def test_a_few_trials_on_a_baseline_do_the_harm_of_all_labels(seed):
     random = np.random.default_rng(seed)
     ensemble = Ensemble(draw_outputs(random, are_votes=seed % 2 == 0), None)

@@ -44,6 +44,7 @@ def write_votes(folder, layout, names):
 
 
 @pytest.mark.slow  # Runs experiments.
+@pytest.mark.each_value
 @pytest.mark.parametrize("rows", [1, 3])
 @pytest.mark.parametrize(
     ("layout", "options"),

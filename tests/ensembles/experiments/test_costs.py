@@ -77,6 +77,7 @@ def test_a_unanimous_sample_costs_what_the_formulas_say(n: int, on_votes) -> Non
 
 
 @pytest.mark.slow_after_first
+@pytest.mark.each_value
 @pytest.mark.parametrize("attack", ["equivocating", "colluding", "random"])
 @pytest.mark.parametrize("profile", [*PROTOCOLS, "experiments"])
 def test_the_messages_are_the_honest_ones_of_an_evaluation(

@@ -59,6 +59,7 @@ class Demanding(poqi.Attack):
 
 
 @pytest.mark.slow  # Runs experiments.
+@pytest.mark.each_value
 @pytest.mark.parametrize("method", ["mean", "hardened"])
 @pytest.mark.parametrize(
     ("attack", "expected"),

@@ -35,7 +35,7 @@ def accuracies(found: poqi.Experiment) -> list[float]:
 
 
 @pytest.mark.slow  # Runs experiments.
-@pytest.mark.parametrize("seed", seed_range(ci=3, soak=60))
+@pytest.mark.parametrize("seed", seed_range(ci=1, soak=60))
 def test_adaptive_is_the_enumeration_and_no_attack_ends_below_a_certificate(
     seed: int, drawn, experiment
 ) -> None:

@@ -13,6 +13,7 @@ from poqi.commands.experiment import read_request
 from poqi.experimenting import api
 from poqi.experimenting.request import ExperimentRequest, list_choices, list_items
 from poqi_common.errors import CommandError
+from tests.soaking import scaled
 
 
 def number(flag, least):
@@ -56,7 +57,7 @@ ARGUMENTS = {
 
 
 @pytest.mark.slow
-@settings(max_examples=25)
+@settings(max_examples=scaled(ci=7, soak=25))
 @given(st.fixed_dictionaries({}, optional=ARGUMENTS))
 def test_the_command_and_the_function_build_one_request(drawn):
     words = [word for _, spelled in drawn.values() for word in spelled]

@@ -51,7 +51,7 @@ def test_the_plurality_inside_has_the_certificate_of_the_profile(profile, run):
 
 
 @pytest.mark.slow  # Runs experiments.
-@pytest.mark.parametrize("seed", seed_range(ci=2, soak=100))
+@pytest.mark.parametrize("seed", seed_range(ci=1, soak=100))
 def test_inside_synchronous_attack_and_certificate_meet(seed, run):
     random = np.random.default_rng(seed)
     truth = random.integers(3, size=12)
@@ -253,7 +253,7 @@ def test_the_command_takes_a_rule_in_a_file(tmp_path, monkeypatch, capsys):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", seed_range(ci=2, soak=100))
+@pytest.mark.parametrize("seed", seed_range(ci=1, soak=100))
 def test_a_majority_has_one_certificate_built_in_or_written_by_hand(seed, run):
     random = np.random.default_rng(seed)
     votes = random.integers(-1, 3, size=(5, 40))

@@ -50,6 +50,7 @@ def write_scores(folder, random, models, classes, gaps):
 
 
 @pytest.mark.slow  # Runs experiments.
+@pytest.mark.each_value
 @pytest.mark.parametrize("seed", seed_range(ci=1, soak=40))
 @pytest.mark.parametrize(
     ("write", "models", "classes", "gaps", "profile"),

@@ -52,7 +52,7 @@ def draw_scores(seed, classes):
 @pytest.mark.slow_after_first
 @pytest.mark.parametrize("form", FORMS)
 def test_printed_scores_are_read_as_the_plain_ones(form, tmp_path):
-    for seed in seed_range(ci=2, soak=50):
+    for seed in seed_range(ci=1, soak=50):
         scores = draw_scores(seed, [3, 12, 2][seed % 3])
         name = ["probs", "output"][seed % 2]
         outputs = save(
@@ -63,6 +63,7 @@ def test_printed_scores_are_read_as_the_plain_ones(form, tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.each_value
 @pytest.mark.parametrize("cast", [str, np.str_])
 @pytest.mark.parametrize("number", [float, np.float32])
 def test_the_names_in_a_printed_dict_stay_whole(cast, number, tmp_path):

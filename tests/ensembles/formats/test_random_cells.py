@@ -14,6 +14,7 @@ from poqi_ensembles.formats.cells import as_numbers, as_text, is_number_or_missi
 from poqi_ensembles.formats.header import HEAD
 from poqi_ensembles.formats.registry import read_tables
 from poqi_ensembles.formats.table import TableOptions, cleaned
+from tests.soaking import scaled
 
 pytestmark = pytest.mark.slow  # Tries many drawn inputs.
 
@@ -48,7 +49,7 @@ WAYS = st.fixed_dictionaries(
 
 
 @seed(1)
-@settings(max_examples=80)
+@settings(max_examples=scaled(ci=20, soak=80))
 @given(
     names=st.lists(TEXTS, min_size=4, max_size=4, unique_by=str.casefold),
     texts=st.lists(TEXTS, min_size=3, max_size=8),
@@ -83,7 +84,7 @@ AWKWARD = st.sampled_from(["", " a", "NA", "0.5", '"a,b"', '"a\nb"', "a,b", "a\r
 
 
 @seed(1)
-@settings(max_examples=25)
+@settings(max_examples=scaled(ci=7, soak=25))
 @given(
     rows=st.lists(st.lists(PLAIN, min_size=3, max_size=3), min_size=1, max_size=30),
     odd=st.lists(st.lists(PLAIN | AWKWARD, min_size=3, max_size=3), max_size=1),

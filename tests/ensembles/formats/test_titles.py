@@ -70,6 +70,7 @@ def test_a_title_above_a_single_column_adds_no_class(above, tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.each_value
 @pytest.mark.parametrize("above", ["", "Results,\n"])
 @pytest.mark.parametrize("header", [",pred", "who,species", "name,label"])
 @pytest.mark.parametrize("first", ["im0,gold", "ann,yak"])

@@ -48,7 +48,7 @@ def make_crowd(columns_of, key="task"):
 @pytest.mark.parametrize("bystander", BYSTANDERS)
 def test_a_bystander_changes_no_figure(bystander, tmp_path):
     seen = Counter()
-    for seed in seed_range(ci=30, soak=400):
+    for seed in seed_range(ci=8, soak=400):
         drawn = draw(seed, bystander=bystander)
         outcome, said = judge(drawn, tmp_path / str(seed))
         seen[outcome] += 1
@@ -63,7 +63,7 @@ def test_a_bystander_changes_no_figure(bystander, tmp_path):
 @pytest.mark.parametrize("name", ["fold_id", "index"])
 def test_folds_beside_scores_that_add_up_get_no_question(name, tmp_path):
     fixed = {"layout": "files", "answers": "scores", "splits": 2, "name": name}
-    for seed in seed_range(ci=8, soak=200):
+    for seed in seed_range(ci=2, soak=200):
         drawn = draw(seed, bystander="row in fold" if name == "index" else "fold", **fixed)
         outcome, said = judge(drawn, tmp_path / str(seed))
         assert outcome is Outcome.RIGHT, (drawn, said)

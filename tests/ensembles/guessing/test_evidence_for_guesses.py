@@ -155,6 +155,7 @@ def test_one_file_has_one_vote_beside_others(
 
 
 @pytest.mark.slow  # Tries many forms of input.
+@pytest.mark.each_value
 @pytest.mark.parametrize("honest", [PETS, np.arange(3)], ids=["words", "numbers"])
 @pytest.mark.parametrize("lies", [np.array([*"xyz"]), np.arange(5, 8), np.array([0.1, 0.6, 0.9])])
 def test_two_columns_never_push_out_four(
@@ -176,6 +177,7 @@ def test_more_flags_than_models_do_not_stop_the_vote(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow  # Tries many forms of input.
+@pytest.mark.each_value
 @pytest.mark.parametrize("key", ["tweet", "filename"])
 @pytest.mark.parametrize("numbered", [False, True])
 def test_a_key_that_differs_between_models_does_not_split_samples(
@@ -246,6 +248,7 @@ CELLS = {
 
 
 @pytest.mark.slow_after_first
+@pytest.mark.each_value
 @pytest.mark.parametrize("form", CELLS)
 @pytest.mark.parametrize("keys", [{"answer": "votes/{model}"}, {"answer": "votes", "split": ","}])
 def test_a_schema_reads_a_list_of_votes_in_a_cell(

@@ -48,6 +48,7 @@ def with_second_prediction(name, imperfect):
 
 
 @pytest.mark.slow_after_first
+@pytest.mark.each_value
 @pytest.mark.parametrize("name", ["pred_no_tta", "pred_raw", "before"])
 @pytest.mark.parametrize("imperfect", [1, 2, 4])
 def test_the_named_column_is_offered_before_a_second_prediction(name, imperfect, tmp_path):
@@ -94,7 +95,7 @@ def draw_judges(seed, samples, classes):
 @pytest.mark.slow
 @pytest.mark.parametrize(("samples", "classes"), [(12, 2), (100, 2), (100, 4)])
 def test_a_judge_called_reward_votes_or_is_offered(samples, classes, tmp_path):
-    seeds, voted = seed_range(ci=12, soak=300), 0
+    seeds, voted = seed_range(ci=3, soak=300), 0
     for seed in seeds:
         table = draw_judges(seed, samples, classes)
         table.to_csv(tmp_path / "votes.csv", index=False)

@@ -41,7 +41,7 @@ KEYS = pd.DataFrame(
 @pytest.mark.slow  # Tries many drawn inputs.
 @pytest.mark.parametrize(("shuffles", "drops"), [(False, 0), (True, 0), (True, 1)])
 def test_the_key_that_gives_the_fewest_samples_wins(shuffles, drops, tmp_path):
-    for seed in seed_range(ci=3, soak=50):
+    for seed in seed_range(ci=1, soak=50):
         write(tmp_path, KEYS, seed, shuffles=shuffles, drops=drops)
         assert len(vote_on(tmp_path).answers) == 50, seed
 

@@ -178,6 +178,7 @@ def test_cancelled_annotations_have_no_vote_and_their_tasks_stay(tmp_path: Path)
 
 
 @pytest.mark.slow  # Tries many forms of input.
+@pytest.mark.each_value
 @FORMS
 @pytest.mark.parametrize("numbers", ["same", "later", "shuffled"])
 def test_an_export_for_each_annotator(form: str, numbers: str, tmp_path: Path) -> None:
@@ -215,6 +216,7 @@ BATCHES: dict[str, Callable[[int, int], Task]] = {
 
 
 @pytest.mark.slow  # Tries many forms of input.
+@pytest.mark.each_value
 @FORMS
 @pytest.mark.parametrize("data", BATCHES)
 def test_tasks_are_one_only_if_all_their_data_agree(form: str, data: str, tmp_path: Path) -> None:

@@ -62,7 +62,7 @@ def list_votes(vote):
 @pytest.mark.slow
 def test_the_named_column_is_measured_in_the_guess_and_in_each_offer():
     seen = Counter()
-    for seed in seed_range(ci=40, soak=3_000):
+    for seed in seed_range(ci=10, soak=3_000):
         draw, folder = np.random.default_rng(seed), Path(str(seed)).absolute()
         folder.mkdir()
         tasks = draw.choice(TASKS, draw.integers(2, 5), replace=False).tolist()

@@ -36,7 +36,7 @@ def assert_that_all_vote(votes: Columns, others: Columns, folder: Path, **option
 
 @pytest.mark.slow  # Tries many drawn inputs.
 def test_no_panel_of_fitted_models_is_refused(tmp_path: Path) -> None:
-    for seed in seed_range(ci=16, soak=320):
+    for seed in seed_range(ci=4, soak=320):
         votes, truth, options = panel(seed)
         rows = range(len(truth))
         others = [{}, {"id": [*rows]}, {"image": [f"{row}.png" for row in rows], "y_true": truth}]
@@ -52,6 +52,7 @@ LIES = {
 
 
 @pytest.mark.slow  # Tries many forms of input.
+@pytest.mark.each_value
 @pytest.mark.parametrize("lie", LIES)
 @pytest.mark.parametrize("share", [0, 0.03, 0.5])
 def test_one_liar_does_not_stop_the_vote(lie: str, share: float, tmp_path: Path) -> None:

@@ -28,17 +28,18 @@ def check_is_found(drawn, folder):
 
 
 @pytest.mark.slow_after_first
+@pytest.mark.each_value
 @pytest.mark.parametrize("layout", ["files", "own", "wide", "long"])
 @pytest.mark.parametrize("measures", MEASURES[::-1], ids=",".join)
 def test_no_measure_takes_the_place_of_a_prediction(measures, layout, tmp_path):
-    for seed in seed_range(ci=2, soak=40, first=10 * len("".join(measures) + layout)):
+    for seed in seed_range(ci=1, soak=40, first=10 * len("".join(measures) + layout)):
         check_is_found(draw(seed, layout=layout, measures=measures), tmp_path)
 
 
 @pytest.mark.slow_after_first
 @pytest.mark.parametrize("measures", [(), ("conf",), ("prob", "threshold")], ids=",".join)
 def test_a_model_that_always_gives_one_class_keeps_that_vote(measures, tmp_path):
-    for seed in seed_range(ci=2, soak=40):
+    for seed in seed_range(ci=1, soak=40):
         check_is_found(draw(seed, measures=measures, **FAILED), tmp_path)
 
 
@@ -100,6 +101,7 @@ def lay_out(layout, columns_of, **others):
 
 
 @pytest.mark.slow_after_first
+@pytest.mark.each_value
 @pytest.mark.parametrize("layout", ["files", "long"])
 @pytest.mark.parametrize("name", NO_PREDICTIONS)
 def test_what_only_sounds_like_a_prediction_brings_no_question(name, layout):

@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 
 from poqi_ensembles.load import read
 from poqi_runner.paper.outputs import shipped_outputs
+from tests.soaking import scaled
 
 ANIMALS = ("cat", "dog", "fox", "owl", "yak", "bee")
 NETS = ("vgg", "resnet", "vit", "mlp", "svm")
@@ -193,7 +194,7 @@ def check(seed: int, folder: Path) -> str:
 @pytest.mark.slow  # Tries many drawn inputs.
 def test_random_tables_are_read_right_or_asked_about(tmp_path: Path) -> None:
     asked = []
-    for seed in range(80):
+    for seed in range(scaled(ci=20, soak=80)):
         folder = tmp_path / str(seed)
         folder.mkdir()
         asked.append(check(seed, folder))

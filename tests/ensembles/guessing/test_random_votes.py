@@ -7,6 +7,7 @@ import pandas as pd
 import pytest
 
 from tests.ensembles.helpers.read_files import vote_on
+from tests.soaking import scaled
 
 LABELS = (("cat", "dog", "fox", "owl"), ("A", "B", "C"), ("benign tumour", "normal"), ("yes", "no"))
 NETS = (
@@ -43,7 +44,7 @@ def read(folder: Path) -> tuple[Answers, dict[str, str]]:
 
 
 @pytest.mark.slow  # Tries many drawn inputs.
-@pytest.mark.parametrize("seed", range(40))
+@pytest.mark.parametrize("seed", range(scaled(ci=10, soak=40)))
 def test_a_table_of_votes_is_read_alike_whatever_is_in_its_cells(seed: int, tmp_path: Path) -> None:
     random = Random(seed)
     labels, nets = random.choice(LABELS), random.choice(NETS)

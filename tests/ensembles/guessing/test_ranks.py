@@ -37,7 +37,7 @@ def save(columns, path):
 @pytest.mark.slow
 @pytest.mark.parametrize("pattern", ["{0}_top{1}", "Top-{1} {0}", "{0}_rank_{2}", "{0}_{3}_choice"])
 def test_only_the_first_choices_vote(pattern, tmp_path):
-    for seed in seed_range(ci=8, soak=200):
+    for seed in seed_range(ci=2, soak=200):
         columns, first = draw_choices(seed, pattern, fewest=5)
         vote = vote_on(save(columns, tmp_path / "top.csv"))
         found = np.array(vote.classes or range(1000))[np.asarray(vote.predictions)]
@@ -47,7 +47,7 @@ def test_only_the_first_choices_vote(pattern, tmp_path):
 @pytest.mark.slow
 @pytest.mark.parametrize("pattern", ["{0}_{1}", "{0}_pred{2}"])
 def test_choices_that_are_only_numbered_do_not_vote_unasked(pattern, tmp_path):
-    for seed in seed_range(ci=6, soak=200):
+    for seed in seed_range(ci=2, soak=200):
         columns, first = draw_choices(seed, pattern, fewest=12)
         path = save(columns, tmp_path / "top.csv")
         try:

@@ -84,6 +84,7 @@ TWINS: dict[str, Callable[[Random, object], object]] = {
 
 
 @pytest.mark.slow  # Tries many drawn inputs.
+@pytest.mark.each_value
 @SEEDS
 @pytest.mark.parametrize("twin", TWINS)
 @pytest.mark.parametrize("doubled", [1, 3])

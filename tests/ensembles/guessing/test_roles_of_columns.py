@@ -51,6 +51,7 @@ def tables(
 
 
 @pytest.mark.slow  # Tries many forms of input.
+@pytest.mark.each_value
 @pytest.mark.parametrize("outputs", [PROBABILITIES, LOGITS], ids=["probabilities", "logits"])
 @pytest.mark.parametrize(
     ("header", "row", "samples"),

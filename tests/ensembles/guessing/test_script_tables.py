@@ -48,7 +48,7 @@ def test_columns_that_happen_to_agree_mislead_no_guess(seeds, kind, tmp_path):
 
 def test_added_columns_bring_no_warning_to_a_right_reading(tmp_path):
     right = 0
-    for seed in seed_range(ci=40, soak=1_000, first=120):
+    for seed in seed_range(ci=10, soak=1_000, first=120):
         script = draw(seed)
         outcome, said = judge(script, tmp_path / str(seed))
         right += outcome is Outcome.RIGHT
@@ -66,6 +66,7 @@ def check_all_qualities(script, folder):
         assert outcome in (Outcome.RIGHT, Outcome.ASKED) or is_faint, (script, quality, said)
 
 
+@pytest.mark.each_value
 @pytest.mark.parametrize("order", ["shuffled", "by class", "in turn"])
 @pytest.mark.parametrize("answer", ["index", "species", "label", "species_id"])
 def test_votes_are_read_or_offered_first_however_good_they_are(answer, order, tmp_path):
@@ -85,6 +86,7 @@ def test_votes_are_read_or_offered_first_however_good_they_are(answer, order, tm
         check_all_qualities(script, tmp_path)
 
 
+@pytest.mark.each_value
 @pytest.mark.parametrize("order", ["shuffled", "by class", "in turn"])
 @pytest.mark.parametrize("layout", ["files", "wide"])
 def test_probabilities_that_happen_to_add_up_are_those_of_samples(layout, order, tmp_path):
@@ -95,12 +97,12 @@ def test_probabilities_that_happen_to_add_up_are_those_of_samples(layout, order,
 
 
 def test_usual_layouts_are_read_however_good_the_models_are(tmp_path):
-    for seed in seed_range(ci=8, soak=300):
+    for seed in seed_range(ci=2, soak=300):
         check_all_qualities(draw(seed, extras=()), tmp_path)
 
 
 @pytest.mark.parametrize("labels", ["none", "named"])
 def test_another_task_never_takes_the_place_of_unanimous_answers(labels, tmp_path):
-    for seed in seed_range(ci=2, soak=60):
+    for seed in seed_range(ci=1, soak=60):
         fixed = {"layout": "files", "answers": "votes", "has_words": True, "samples": 100}
         check_all_qualities(draw(seed, labels=labels, extras=("task",), **fixed), tmp_path)

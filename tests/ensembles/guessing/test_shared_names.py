@@ -64,6 +64,7 @@ NAMES = {
 
 
 @pytest.mark.slow  # Tries many drawn inputs.
+@pytest.mark.each_value
 @pytest.mark.parametrize("shuffles", [False, True])
 @pytest.mark.parametrize("header", NAMES)
 def test_the_folds_of_a_model_are_not_one(header, shuffles, tmp_path):
@@ -184,6 +185,7 @@ def test_rows_with_different_names_are_asked_about(case, tmp_path):
 
 
 @pytest.mark.slow_after_first
+@pytest.mark.each_value
 @pytest.mark.parametrize("has_own_truth", [False, True])
 @pytest.mark.parametrize("files", ["dabc", "abcd", "da bc", "adb c", "abc d"])
 def test_another_image_is_noticed_however_the_models_share_files(files, has_own_truth, tmp_path):
@@ -311,7 +313,7 @@ OTHERS = {
 @pytest.mark.slow  # Tries many drawn inputs.
 @pytest.mark.parametrize("header", OTHERS)
 def test_a_column_that_names_no_samples_changes_nothing(header, tmp_path):
-    for seed in seed_range(ci=2, soak=30):
+    for seed in seed_range(ci=1, soak=30):
         random = np.random.default_rng(seed)
         is_hard = random.random(ROWS) < 0.1
         tables = {name: answers(random, is_hard) for name in MODELS}

@@ -38,6 +38,7 @@ def given_as(columns, layout, folder):
 
 
 @pytest.mark.slow  # Tries many forms of input.
+@pytest.mark.each_value
 @pytest.mark.parametrize("layout", ["lists", "columns", "rows", "file"])
 @pytest.mark.parametrize("name", ["actual_label", "trueSentiment", "y_gold", "gt label", "gt2"])
 def test_a_voter_that_is_called_like_the_truth_is_named(layout, name, tmp_path):
@@ -84,6 +85,7 @@ def with_decisions(layout, field, limit, values, folder):
 
 
 @pytest.mark.slow  # Tries many forms of input.
+@pytest.mark.each_value
 @pytest.mark.parametrize("layout", ["files", "frames", "rows", "columns"])
 @pytest.mark.parametrize(
     ("field", "values"),

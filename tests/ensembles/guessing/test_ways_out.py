@@ -169,7 +169,7 @@ def test_a_file_that_a_doubt_names_can_be_given_as_the_labels():
 @pytest.mark.slow
 def test_each_selection_gives_its_group_and_no_other_file(capsys, monkeypatch, tmp_path_factory):
     monkeypatch.setenv("COLUMNS", "60")
-    for seed in seed_range(ci=8, soak=300):
+    for seed in seed_range(ci=2, soak=300):
         monkeypatch.chdir(tmp_path_factory.mktemp("drawn"))
         random, groups = np.random.default_rng(seed), {}
         for number in range(20):

@@ -44,6 +44,7 @@ def softmax(logits):
     return np.exp(logits) / np.exp(logits).sum(axis=-1, keepdims=True)
 
 
+@pytest.mark.each_value
 @FORMS
 @pytest.mark.parametrize("scale", [1, 1 / 15])
 @pytest.mark.parametrize("field", ["y_pred", "logits"])
@@ -68,6 +69,7 @@ def test_a_confusion_matrix_changes_no_vote(form, scale, field, tmp_path):
 
 
 @pytest.mark.slow
+@pytest.mark.each_value
 @FORMS
 @pytest.mark.parametrize(
     "matrix", [[[1, 9], [48, 2]], [[0.6, 0.4], [0, 1]], [[0.6, 0.4], [np.nan, np.nan]]]
@@ -160,13 +162,14 @@ def rounded(seed, classes, hard):
 
 
 @pytest.mark.slow
+@pytest.mark.each_value
 @pytest.mark.parametrize("classes", [2, 5])
 @pytest.mark.parametrize(
     ("name", "hard", "total"),
     [("{}.png", 0, 1), ("pred/{}.jpg", 6, 1), ("pred_{}", 6, 100), ("{1}{1}", 6, 1)],
 )
 def test_easy_samples_with_rounded_scores_are_kept(name, hard, total, classes):
-    for seed in seed_range(ci=2, soak=100):
+    for seed in seed_range(ci=1, soak=100):
         scores = rounded(seed, classes, hard)
         # Some programs write 1 for 1.0.
         rows = [

@@ -66,6 +66,7 @@ def test_a_word_takes_no_vote_that_is_needed_or_stated(word: str) -> None:
 
 
 @pytest.mark.slow  # Tries many forms of input.
+@pytest.mark.each_value
 @pytest.mark.parametrize("word", ["y", "label", "truth"])
 @pytest.mark.parametrize("models", ["ann bob", "pred_a pred_b", "a b c"])
 def test_true_labels_in_a_dict_still_have_no_vote(word: str, models: str) -> None:

@@ -23,6 +23,7 @@ from sklearn.model_selection import FixedThresholdClassifier
 import poqi
 from poqi.main import main
 from tests.extensions.cluster.helpers.served_models import serving
+from tests.soaking import scaled
 
 MODELS = """
 import os, signal, time
@@ -293,7 +294,7 @@ _RUNS = count()
 
 
 @pytest.mark.slow  # Tries many drawn inputs.
-@settings(max_examples=15, derandomize=True)
+@settings(max_examples=scaled(ci=4, soak=15), derandomize=True)
 @given(st.sets(st.integers(0, 29), min_size=1, max_size=29), st.sampled_from([None, 1, 7]))
 def test_an_input_that_fails_costs_no_other_its_answer(
     bad: set[int], batch_size: int | None

@@ -25,6 +25,7 @@ def sizes_with(seconds_of, monkeypatch, tmp_path, inputs=400, setup=0.0, **optio
 
 
 @pytest.mark.slow_after_first
+@pytest.mark.each_value
 @pytest.mark.parametrize("setup", [0, 100])
 @pytest.mark.parametrize(
     ("each", "first", "rest"),

@@ -146,6 +146,7 @@ REFUSALS = [
 
 
 @pytest.mark.slow  # Runs models.
+@pytest.mark.each_value
 @pytest.mark.parametrize("place", [0, 2])
 @pytest.mark.parametrize("refusal", REFUSALS)
 def test_a_refused_input_costs_no_other_its_temperature(refusal, place: int) -> None:

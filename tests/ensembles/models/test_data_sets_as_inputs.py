@@ -38,6 +38,7 @@ def lengths(inputs):
 
 
 @pytest.mark.slow_after_first
+@pytest.mark.each_value
 @pytest.mark.parametrize(
     "inputs",
     [
@@ -74,6 +75,7 @@ def ask_about(labels, form, cache, **options):
 
 @pytest.mark.slow  # Runs models.
 @pytest.mark.filterwarnings("ignore:.* does not get item")
+@pytest.mark.each_value
 @pytest.mark.parametrize("form", FORMS)
 @pytest.mark.parametrize(
     ("labels", "classes", "reason"),
@@ -98,6 +100,7 @@ def test_what_cannot_be_a_class_is_no_true_label(form, labels, classes, reason, 
 
 @pytest.mark.slow_after_first
 @pytest.mark.filterwarnings("error", "ignore:.* does not get item")
+@pytest.mark.each_value
 @pytest.mark.parametrize("form", FORMS)
 @pytest.mark.parametrize(
     ("labels", "classes"),
@@ -149,7 +152,7 @@ class Named(Items):
 @pytest.mark.slow  # Runs models.
 @pytest.mark.filterwarnings("ignore")
 def test_right_answers_equal_the_true_labels_in_any_terms(tmp_path):
-    for seed in seed_range(ci=24, soak=400):
+    for seed in seed_range(ci=6, soak=400):
         draw = random.Random(seed)
         names = draw.sample(["cat", "dog", "ant", "bee"], draw.randint(2, 4))
         of_models = draw.sample(names, len(names))

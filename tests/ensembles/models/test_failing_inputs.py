@@ -62,6 +62,7 @@ def test_one_input_does_not_stop_a_server_of_tensors() -> None:
 
 
 @pytest.mark.slow  # Runs models.
+@pytest.mark.each_value
 @pytest.mark.parametrize("cached", [0, 3])
 @pytest.mark.parametrize("status", [400, 401, 503])
 @pytest.mark.usefixtures("without_backoff")

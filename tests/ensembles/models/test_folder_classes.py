@@ -90,6 +90,7 @@ def named(images): return [NAMES[one] for one in number(images)]
 
 
 @pytest.mark.slow  # Runs models.
+@pytest.mark.each_value
 @pytest.mark.parametrize("function", ["twelve", "number"])
 @pytest.mark.parametrize("names", SORTED_AS_TEXTS)
 def test_the_order_of_image_folder_is_named_where_it_fits_better(function, names, capsys) -> None:

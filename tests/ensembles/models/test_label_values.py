@@ -32,6 +32,7 @@ VALUES = {
 
 
 @pytest.mark.slow
+@pytest.mark.each_value
 @pytest.mark.parametrize("values", VALUES)
 @pytest.mark.parametrize("estimator", [GaussianNB, RidgeClassifier])
 def test_the_true_labels_have_the_type_of_the_answers(values, estimator, tmp_path):
@@ -77,7 +78,7 @@ def test_a_longer_text_can_be_stored_among_the_answers(tmp_path):
 @pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("values", [*VALUES][:-1])
 def test_estimators_that_saw_only_some_classes_vote_as_they_predict(values, tmp_path):
-    for seed in seed_range(ci=3, soak=30):
+    for seed in seed_range(ci=1, soak=30):
         random, models = np.random.default_rng(seed), {}
         for site in range(4):
             # Models that share no name of a class are taken to spell them differently.

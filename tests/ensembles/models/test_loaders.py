@@ -206,7 +206,7 @@ def real():
 @pytest.mark.slow  # Runs models.
 @pytest.mark.parametrize("part", range(4))
 def test_a_function_answers_as_in_the_users_loop(part, stand_in, tmp_path):
-    for seed in seed_range(ci=36, soak=1_000):
+    for seed in seed_range(ci=9, soak=1_000):
         assert_as_own_loop(Draw(5 * (4 * seed + part), stand_in), tmp_path)
 
 
@@ -239,6 +239,7 @@ TEXTS = [("a", 1), ("abc", 0), ("ab", 1), ("abcd", 0)]
 
 @pytest.mark.slow_after_first
 @pytest.mark.filterwarnings("error")
+@pytest.mark.each_value
 @pytest.mark.parametrize("size", [1, 2, 4])
 @pytest.mark.parametrize(
     "collate",

@@ -14,6 +14,7 @@ import poqi
 from poqi.main import main
 from poqi_ensembles.models.cache.outputs import REQUESTS
 from tests.ensembles.helpers.chat_servers import Asked, chat_server, reply
+from tests.soaking import scaled
 
 pytestmark = pytest.mark.usefixtures("own_folder")
 
@@ -30,7 +31,7 @@ def answers(model: str, inputs: object, prompt: str = "{input}", **options: obje
 
 
 @pytest.mark.slow  # Runs models.
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", range(scaled(ci=1, soak=3)))
 def test_no_request_is_sent_twice(seed: int) -> None:
     random = np.random.default_rng(seed)
     with chat_server(echo) as (api, requests):
@@ -73,7 +74,7 @@ def test_fresh_uses_no_stored_reply(voter: str) -> None:
 
 
 @pytest.mark.slow  # Runs models.
-@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("seed", range(scaled(ci=1, soak=3)))
 def test_voters_share_replies_only_under_one_alias(seed: int) -> None:
     """One port serves one model after the other, and calls all alike."""
     random, paid = np.random.default_rng(seed), set()

@@ -280,13 +280,14 @@ class Draw:
 
 
 @pytest.mark.slow_after_first
+@pytest.mark.each_value
 @pytest.mark.parametrize("arrival", ARRIVALS)
 @pytest.mark.parametrize(  # Each case tries many drawn items.
     "container", ["dict", *as_slow(*(name for name in CONTAINERS if name != "dict"))]
 )
 def test_a_further_part_is_used_or_named(container, arrival, library):
     place = 6 * ARRIVALS.index(arrival) + CONTAINERS.index(container)
-    for seed in seed_range(ci=2, soak=25):
+    for seed in seed_range(ci=1, soak=25):
         draw = Draw(24 * seed + place, library)
         run = partial(ask, f"networks:{draw.model}", cache=f"cache{seed}")
         if draw.has_unused_room():
@@ -361,6 +362,7 @@ def test_the_arguments_that_a_warning_names_settle_it(arrival, library):
         ask(library.plain, inputs, label_col=4)
 
 
+@pytest.mark.each_value
 @ANY_ARRIVAL
 @pytest.mark.parametrize("place", [1, 2])
 def test_a_one_hot_array_beside_an_unnamed_label_stops_the_run(place, arrival, library):
@@ -477,6 +479,7 @@ def arrive_as(library, items, arrival):
 
 
 @pytest.mark.slow  # Runs models.
+@pytest.mark.each_value
 @EVERY_ARRIVAL
 @pytest.mark.parametrize("container", [tuple, list])
 def test_two_positions_settle_an_item_in_any_order(container, arrival, library):
@@ -497,6 +500,7 @@ def test_two_positions_settle_an_item_in_any_order(container, arrival, library):
 
 
 @pytest.mark.slow  # Runs models.
+@pytest.mark.each_value
 @EVERY_ARRIVAL
 @pytest.mark.parametrize("is_first", [False, True])
 def test_keys_settle_an_item_wherever_their_dict_stands(is_first, arrival, library):
@@ -535,6 +539,7 @@ def test_a_number_among_several_parts_is_an_input_only_if_the_user_says_so():
 
 
 @pytest.mark.slow_after_first
+@pytest.mark.each_value
 @ANY_ARRIVAL
 @pytest.mark.parametrize(
     ("columns", "truth"),
@@ -676,6 +681,7 @@ RAW = f"model gets images of uint8 as they are, from 0 to 255; {CHOICE}"
 
 
 @pytest.mark.slow  # Runs models.
+@pytest.mark.each_value
 @ANY_ARRIVAL
 @pytest.mark.parametrize("meta", [None, META])
 def test_a_warning_says_in_which_form_a_network_got_its_bytes(meta, arrival, library):

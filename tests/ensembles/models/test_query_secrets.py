@@ -16,6 +16,7 @@ import poqi
 from poqi.main import main
 from poqi_common.words import without_passwords
 from tests.ensembles.helpers.chat_servers import chat_server, reply
+from tests.soaking import scaled
 
 pytestmark = pytest.mark.usefixtures("own_folder")
 
@@ -61,7 +62,8 @@ def test_an_address_in_a_sentence_shows_no_secret(before: str, scheme: str) -> N
 
 
 @pytest.mark.slow  # Runs models.
-@pytest.mark.parametrize("seed", range(2))
+@pytest.mark.each_value
+@pytest.mark.parametrize("seed", range(scaled(ci=1, soak=2)))
 @pytest.mark.parametrize("status", [200, 400, 401])
 @pytest.mark.parametrize("form", ["chat:m@{api}?{query}", "{api}/v2/models/m?{query}"])
 def test_no_value_is_printed_or_stored(form, status, seed, capsys, caplog) -> None:
@@ -136,6 +138,7 @@ def log_as_0_22(voter: str, api: str, options: dict[str, str], said: str) -> Non
 
 
 @pytest.mark.slow  # Runs models.
+@pytest.mark.each_value
 @pytest.mark.parametrize("voter", ["m", "renamed"])
 @pytest.mark.parametrize(("name", "kept"), [("code", "***"), ("apiKey", "SECRET")])
 def test_the_replies_of_release_0_22_are_found_by_one_address(name, kept, voter, capsys) -> None:

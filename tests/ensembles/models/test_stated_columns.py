@@ -15,6 +15,7 @@ from sklearn.tree import DecisionTreeClassifier
 
 import poqi
 from tests.ensembles.helpers.chat_servers import chat_server
+from tests.soaking import scaled
 
 pytestmark = [pytest.mark.usefixtures("own_folder"), pytest.mark.filterwarnings("ignore")]
 
@@ -46,7 +47,7 @@ def ask_unless_it_leaks(model: object, table: pd.DataFrame, truth, **options) ->
 
 
 @pytest.mark.slow  # Runs models.
-@pytest.mark.parametrize("seed", range(14))
+@pytest.mark.parametrize("seed", range(scaled(ci=4, soak=14)))
 def test_an_estimator_gets_the_columns_on_which_it_was_fitted(seed: int) -> None:
     table, ill = patients(seed)
     encoder = make_column_transformer(
@@ -64,7 +65,7 @@ def test_an_estimator_gets_the_columns_on_which_it_was_fitted(seed: int) -> None
 
 
 @pytest.mark.slow  # Runs models.
-@pytest.mark.parametrize("seed", range(14))
+@pytest.mark.parametrize("seed", range(scaled(ci=4, soak=14)))
 def test_a_prompt_gets_the_columns_that_it_names(seed: int) -> None:
     table, ill = patients(seed)
     (table.assign(label=ill) if seed % 2 else table).head(6).to_csv("a.csv", index=False)
@@ -148,7 +149,7 @@ CELLS = [
 
 
 @pytest.mark.slow  # Runs models.
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", range(scaled(ci=3, soak=12)))
 def test_a_cell_reaches_a_prompt_as_it_is_written(seed: int) -> None:
     random = np.random.default_rng(seed)
     columns = {f"c{n}": random.choice(cells, 6).tolist() for n, cells in enumerate(CELLS)}

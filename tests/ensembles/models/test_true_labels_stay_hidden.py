@@ -10,6 +10,7 @@ import pytest
 import poqi
 from poqi.main import main
 from tests.ensembles.helpers.chat_servers import chat_server
+from tests.soaking import scaled
 
 pytestmark = pytest.mark.usefixtures("own_folder")
 
@@ -27,7 +28,7 @@ def received(inputs: object, **options: object) -> tuple[list[object], str]:
 
 
 @pytest.mark.slow_after_first
-@pytest.mark.parametrize("seed", range(12))
+@pytest.mark.parametrize("seed", range(scaled(ci=3, soak=12)))
 def test_any_renaming_of_the_labels_is_withheld_and_no_other_column(seed: int) -> None:
     random = np.random.default_rng(seed)
     count = random.integers(2, 6)
@@ -129,6 +130,7 @@ CAPITALS = {"France": "Paris", "Italy": "Rome", "Peru": "Lima", "Japan": "Tokyo"
 
 
 @pytest.mark.slow_after_first
+@pytest.mark.each_value
 @pytest.mark.parametrize("styles", [2, 9])
 @pytest.mark.parametrize("truth", ["expected", "answer"])
 @pytest.mark.parametrize(
@@ -172,6 +174,7 @@ def test_the_names_of_many_classes_are_a_copy_of_their_numbers() -> None:
 
 
 @pytest.mark.slow_after_first
+@pytest.mark.each_value
 @pytest.mark.parametrize("name", ["answer", "Correct answer", "human_verdict", "solution"])
 @pytest.mark.parametrize("beside", [{}, {"is_hard": ["no"] * 5 + ["yes"]}, {"label": [0, 1] * 3}])
 def test_yes_and_no_under_the_name_of_a_label_are_withheld(name: str, beside: dict) -> None:

@@ -29,6 +29,7 @@ def ask(texts: list[str] = TEXTS) -> tuple[object, int]:
 
 
 @pytest.mark.slow  # Runs models.
+@pytest.mark.each_value
 @pytest.mark.parametrize("imports", ["import os, xgboost", "import os, brings_loader"])
 @pytest.mark.parametrize("answer", ["SIZE", "str(SIZE)", "[SIZE == n for n in (0.0, 1.0, 2.0)]"])
 def test_a_module_with_a_compiled_loader_and_no_weights_in_sight_always_runs(

@@ -123,6 +123,7 @@ def test_answers_without_a_connection_do_not_stay_beside_those_with_one(service)
     assert (ask(model, ["far", *TEXTS[:3]]), saved()) == (({"old"}, 0), {"old"})
 
 
+@pytest.mark.each_value
 @pytest.mark.parametrize("way", ["server", "urllib"])
 @pytest.mark.parametrize("is_same_run", [True, False])
 def test_only_the_interrupted_run_itself_is_finished(way: str, is_same_run: bool, service) -> None:

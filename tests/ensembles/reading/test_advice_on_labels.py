@@ -39,7 +39,7 @@ def accuracy_by(*options):
     ("form", "key"), [("npz", "indices"), *as_slow(("npz", "idx"), ("csv", "id"), ("csv", "index"))]
 )
 def test_beside_shuffled_row_numbers_the_position_has_its_condition_and_the_rest_works(form, key):
-    for seed in seed_range(ci=2, soak=30):
+    for seed in seed_range(ci=1, soak=30):
         by_ranks = np.argsort(ROWS % (2 + seed % 7), kind="stable")
         rows = np.random.default_rng(seed).permutation(60) if seed % 2 else by_ranks
         save_outputs(form, key, rows)
@@ -59,6 +59,7 @@ def test_beside_shuffled_row_numbers_the_position_has_its_condition_and_the_rest
 
 
 @pytest.mark.slow_after_first
+@pytest.mark.each_value
 @pytest.mark.parametrize("column", ["pred", "label"])
 @pytest.mark.parametrize(
     "options", ["", "--kind texts", "--kind numbers", "--schema sample=id answer={}"]

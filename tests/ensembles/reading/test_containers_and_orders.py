@@ -124,7 +124,7 @@ def assert_that_the_command_decides_alike(path: Path, answers: list[str] | None)
 
 
 @pytest.mark.slow  # Tries many drawn inputs.
-@seeds(2, 125)
+@seeds(1, 125)
 def test_a_column_for_each_model(seed: int, tmp_path: Path) -> None:
     random = Random(seed)
     votes, truth = drawn_votes(random)
@@ -203,6 +203,7 @@ CELLS = {
 
 
 @pytest.mark.slow  # Tries many forms of input.
+@pytest.mark.each_value
 @seeds(1, 12)
 @pytest.mark.parametrize("form", CELLS)
 def test_voters_in_the_cells_of_a_row(seed: int, form: str, tmp_path: Path) -> None:

@@ -83,10 +83,11 @@ def in_layout(votes: dict[str, np.ndarray], layout: str, folder: Path) -> object
 
 
 @pytest.mark.slow  # Tries many drawn inputs.
+@pytest.mark.each_value
 @pytest.mark.parametrize("layout", ["lists", "columns", "rows", "files"])
 @pytest.mark.parametrize("kind", [None, "numbers"])
 def test_exactly_the_copies_are_named_in_every_layout(layout: str, kind: str, tmp_path: Path):
-    for seed in seed_range(ci=3, soak=100):
+    for seed in seed_range(ci=1, soak=100):
         random = np.random.default_rng(seed)
         truth = random.integers(3, size=120)
         noisy = np.where(random.random((6, 120)) < 0.3, random.integers(3, size=(6, 120)), truth)

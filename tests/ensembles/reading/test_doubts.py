@@ -73,7 +73,7 @@ MISTAKES = {
 @pytest.mark.parametrize("mistake", MISTAKES)
 def test_true_labels_that_do_not_fit_stop_until_they_are_trusted(mistake):
     spoil, cause = MISTAKES[mistake]
-    for seed in seed_range(ci=4, soak=200):
+    for seed in seed_range(ci=2, soak=200):
         count = (4, 10, 20, 5)[seed % 4]
         true, votes = draw(seed, count, 300, 3 + seed % 5)
         scores, wrong = scores_of(votes, count), spoil(true, count)
@@ -93,7 +93,7 @@ def test_votes_from_0_beside_labels_from_1_stop_even_with_one_sample_of_each_cla
 
 @pytest.mark.slow
 def test_weak_models_hard_tasks_and_strict_judges_do_not_stop():
-    for seed in seed_range(ci=25, soak=500):
+    for seed in seed_range(ci=7, soak=500):
         count, samples = (2, 3, 5, 50)[seed % 4], (30, 100, 1000)[seed % 3]
         true, votes = draw(seed, count, samples, skill=(0, 0.1, 0.3)[seed // 4 % 3])
         assert (votes == true).mean(axis=1).tolist() == accuracies(list(votes), true)
@@ -153,7 +153,7 @@ LIES = {
 @pytest.mark.slow_after_first
 @pytest.mark.parametrize("lie", LIES)
 def test_no_single_voter_stops_a_vote_on_arrays_or_under_a_schema(lie):
-    for seed in seed_range(ci=6, soak=200):
+    for seed in seed_range(ci=2, soak=200):
         true, votes = draw(seed, models=3 + seed % 2, skill=(0.8, 0)[seed // 2 % 2])
         told = LIES[lie](true, votes, np.random.default_rng(seed))
         answers = {f"m{model}": own for model, own in enumerate([*PETS[votes], told])}

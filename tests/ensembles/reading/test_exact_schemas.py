@@ -13,6 +13,7 @@ import poqi
 from poqi.main import main
 from poqi_ensembles.reading.schema import as_keys, keys_in, schemas_of
 from tests.ensembles.helpers.read_files import vote_and_warnings, vote_on
+from tests.soaking import scaled
 
 ROOT = Path(__file__).parents[3]
 PAGES = "\n".join(path.read_text("utf-8") for path in sorted(ROOT.glob("docs/**/*.md")))
@@ -167,7 +168,7 @@ def test_the_other_forms_that_the_manual_shows(
 
 
 @pytest.mark.slow  # Tries many drawn inputs.
-@pytest.mark.parametrize("seed", range(30))
+@pytest.mark.parametrize("seed", range(scaled(ci=8, soak=30)))
 def test_other_fields_do_not_change_what_a_path_means(seed: int, tmp_path: Path) -> None:
     random = Random(seed)
     labels = random.choice([[0, 1], ["x", "y", "z"], ["x", 1], [0.5, 1.5]])

@@ -68,6 +68,7 @@ def test_neither_does_a_blank_label_or_a_sample_of_one_model():
 
 
 @pytest.mark.slow
+@pytest.mark.each_value
 @pytest.mark.parametrize("command", ["evaluate", "robustness"])
 @pytest.mark.parametrize("lost", [0, 3])
 def test_the_report_and_the_page_have_one_line_or_none(command, lost):

@@ -149,7 +149,7 @@ def laid_out(world: World) -> Layout:
 
 
 @pytest.mark.slow  # Tries many drawn inputs.
-@seeds(6, 24)
+@seeds(2, 24)
 def test_one_door_and_what_releases_read(seed: int, tmp_path: Path) -> None:
     """Files and data frames give the answers that were written, with a schema and without."""
     world = World(seed)
@@ -163,7 +163,7 @@ def test_one_door_and_what_releases_read(seed: int, tmp_path: Path) -> None:
 
 
 @pytest.mark.slow  # Tries many drawn inputs.
-@seeds(6, 24)
+@seeds(2, 24)
 def test_order_means_nothing(seed: int, tmp_path: Path) -> None:
     world = World(seed)
     layout = laid_out(world)
@@ -180,7 +180,7 @@ def test_order_means_nothing(seed: int, tmp_path: Path) -> None:
 
 
 @pytest.mark.slow  # Tries many drawn inputs.
-@seeds(6, 24)
+@seeds(2, 24)
 def test_the_printed_schema_reads_the_same(
     seed: int, tmp_path: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -260,7 +260,7 @@ def test_a_liars_table_without_a_row_that_can_be_read_stops_nothing(tmp_path: Pa
 
 
 @pytest.mark.slow  # Tries many drawn inputs.
-@seeds(18, 180)
+@seeds(5, 180)
 def test_a_liar_cannot_use_the_reader(seed: int, tmp_path: Path) -> None:
     world = World(seed)
     keys, liar = role_of(world), world.random.choice([*world.tables][:2])
@@ -273,7 +273,7 @@ def test_a_liar_cannot_use_the_reader(seed: int, tmp_path: Path) -> None:
 
 
 @pytest.mark.slow  # Tries many drawn inputs.
-@seeds(2, 12)
+@seeds(1, 12)
 def test_a_liar_cannot_stop_the_vote_with_its_file(seed: int, tmp_path: Path) -> None:
     world = World(seed)
     layout = each_by_itself(world)

@@ -50,6 +50,7 @@ def load(place, labels, answers, **keys):
     return reading.truth.values, " ".join(reading.answers.warnings)
 
 
+@pytest.mark.each_value
 @pytest.mark.parametrize(
     ("place", "marks"),
     [("list", [255]), *as_slow(*product(PLACES, ([-100], [99], [-1], [-100, 255])))],

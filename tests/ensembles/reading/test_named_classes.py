@@ -10,6 +10,7 @@ import pytest
 
 import poqi
 from poqi.main import main
+from tests.soaking import scaled
 
 pytestmark = pytest.mark.filterwarnings("ignore")
 
@@ -79,7 +80,7 @@ def test_a_marker_that_is_not_named_stays_a_gap() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", range(11))
+@pytest.mark.parametrize("seed", range(scaled(ci=3, soak=11)))
 def test_own_files_are_read_by_their_format(seed: int) -> None:
     """Neither the spelling of an answer nor the name of a model changes how they are read."""
     classes, labels = drawn(seed)

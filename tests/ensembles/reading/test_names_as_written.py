@@ -61,7 +61,7 @@ def saved(outputs, *options):
 
 @pytest.mark.parametrize("alphabet", ["exponent d", "star", *as_slow(*[*ALPHABETS][2:], None)])
 def test_drawn_names_come_back_and_meet_those_in_another_format(alphabet):
-    for seed in seed_range(ci=3, soak=60):
+    for seed in seed_range(ci=1, soak=60):
         draw, folder = random.Random(seed), OUTPUTS / str(seed)
         samples, classes, models = (draw_names(draw, alphabet, n) for n in (len(TRUE), 3, 4))
         true = [classes[one] for one in TRUE]
@@ -113,6 +113,7 @@ def in_weka(scores):
 
 
 @pytest.mark.slow_after_first
+@pytest.mark.each_value
 @pytest.mark.parametrize("mark", ", ")
 @pytest.mark.parametrize("has_names", [True, False])
 @pytest.mark.parametrize(("spell", "best"), [(in_fortran, 0.8), (in_weka, 0.8), (in_weka, 1)])

@@ -42,6 +42,7 @@ def written(names: str = "texts") -> pd.DataFrame:
 
 
 @pytest.mark.slow  # Simulates nodes.
+@pytest.mark.each_value
 @pytest.mark.parametrize("liars", [[], ["--faulty-nodes", "joe"]])
 @pytest.mark.parametrize("gaps", ["rows", "cells", "beside"])
 @pytest.mark.parametrize("names", NAMES)
@@ -153,6 +154,7 @@ def test_a_header_does_not_stand_in_for_a_missing_row(capsys: pytest.CaptureFixt
 
 
 @pytest.mark.slow  # Tries many forms of input.
+@pytest.mark.each_value
 @pytest.mark.parametrize("samples", [3, 100])
 @pytest.mark.parametrize("form", ["array", "counted", "shuffled", "named outputs"])
 def test_labels_with_one_sample_of_each_class_are_not_the_numbers_of_samples(

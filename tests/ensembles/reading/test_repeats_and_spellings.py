@@ -57,7 +57,7 @@ SCORES = ["p0", "p1", "p2"]
     ids=str,
 )
 def test_padded_samples_all_count_and_are_named(options):
-    for seed in seed_range(ci=3, soak=30):
+    for seed in seed_range(ci=1, soak=30):
         draw, padding = random.Random(seed), seed % 3 * (1 + seed % 7)
         rows = [*ROWS, *range(padding)]
         rows = draw.choice([rows, rows[::2] + rows[1::2], draw.sample(rows, len(rows))])
@@ -86,6 +86,7 @@ def test_a_patient_with_four_images_keeps_them_and_a_fold_is_no_name(column, cou
 
 
 @pytest.mark.slow
+@pytest.mark.each_value
 @pytest.mark.parametrize("schema", [None, {"answer": "pred"}])
 @pytest.mark.parametrize(
     ("column", "cells", "are_names"),
@@ -119,7 +120,7 @@ def draw_spellings(draw):
 
 @pytest.mark.parametrize("form", ["votes", *as_slow("tags", "best scores")])
 def test_all_spellings_of_a_class_are_named_and_stay_apart(form):
-    for seed in seed_range(ci=8, soak=200):
+    for seed in seed_range(ci=2, soak=200):
         spellings, answers = draw_spellings(random.Random(seed)), {}
         for model, name in enumerate(MODELS):
             classes = [spellings[model % len(spellings)], "Forest", "River", "Road", "Town"]

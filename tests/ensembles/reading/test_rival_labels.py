@@ -48,6 +48,7 @@ def spoiled(count):
 
 
 @pytest.mark.slow
+@pytest.mark.each_value
 @pytest.mark.parametrize("own", [OTHER, spoiled(1), TRUE[:150]])
 @pytest.mark.parametrize("are_named", [False, True])
 def test_folders_with_different_labels_under_one_name(own, are_named):
@@ -93,6 +94,7 @@ def test_a_right_guess_beside_other_splits_gets_no_warning():
     assert not report_on(*files)["warnings"]
 
 
+@pytest.mark.each_value
 @pytest.mark.parametrize("other", [spoiled(1), OTHER, TRUE[:150]])
 @pytest.mark.parametrize("names", [("labels", "y_true"), ("test_labels", "y_test")])
 @pytest.mark.slow
@@ -106,6 +108,7 @@ def test_a_second_file_of_true_labels_is_named_if_it_differs(names, other):
     assert f"from {first}, but there are other labels in {second}; name" in warning
 
 
+@pytest.mark.each_value
 @pytest.mark.parametrize(("field", "shuffled"), [("labels", 4), ("y_true", 4), ("y_true", 1)])
 @pytest.mark.parametrize("has_ids", [False, True])
 @pytest.mark.slow
@@ -211,7 +214,7 @@ def test_a_unanimous_vote_at_chance_stops_from_30_labels(samples, right, is_name
 @pytest.mark.slow
 def test_shifted_labels_are_named_only_if_the_models_agree(samples, classes):
     named = []
-    for seed in seed_range(ci=50, soak=2000):
+    for seed in seed_range(ci=13, soak=2000):
         random = np.random.default_rng(seed)
         true, *noise = random.integers(classes, size=(6, samples))
         votes = np.where(random.random((5, samples)) < 0.75, true, noise)

@@ -71,7 +71,7 @@ def doubts_of(reading):
 @pytest.mark.parametrize("kind", ANSWERS)
 def test_shuffled_rows_and_renamed_ids_change_nothing_in_silence(load, kind):
     met = Counter()
-    for seed, (form, ids) in product(seed_range(ci=2, soak=40), IDS.items()):
+    for seed, (form, ids) in product(seed_range(ci=1, soak=40), IDS.items()):
         truth, is_guess = pd.DataFrame({"image_id": ids, **ANSWERS[kind]}), seed % 2 == 0
         wanted = load(ids, truth, kind, is_guess=is_guess).truth.values
         for name in "image_id", "filename", "photo", "index":

@@ -66,6 +66,7 @@ def service(answer: str, *, hops: int = 0, early_hops: int = 0, **settings: obje
 
 
 @pytest.mark.slow  # Runs a search.
+@pytest.mark.each_value
 @pytest.mark.parametrize("network", ["repeats", "fifo"])
 @pytest.mark.parametrize("kind", LIVENESS)
 @pytest.mark.parametrize("longer", [{"hops": 3}, {"early_hops": 3}])
@@ -361,7 +362,7 @@ def outcome(protocol: Protocol, trace: Path) -> str:
 
 
 @pytest.mark.slow  # Runs a search.
-@pytest.mark.parametrize("seed", [0, 1, *seed_range(4, 150, first=2)])
+@pytest.mark.parametrize("seed", [0, 1, *seed_range(2, 150, first=2)])
 def test_it_agrees_with_a_check_of_drawn_protocols_and_edits(seed: int, trace: Path) -> None:
     drawn, other = (DrawnProtocol(it, trace.parent) for it in (seed, seed + 15))
     goal = drawn.properties["in_the_end"]["goal"]

@@ -340,7 +340,7 @@ def test_what_only_a_second_process_has_executed_is_reached(tmp_path: Path) -> N
 
 
 @pytest.mark.slow  # Runs a search.
-@pytest.mark.parametrize("seed", [0, 2, *seed_range(10, 60, first=3)])
+@pytest.mark.parametrize("seed", [0, 2, *seed_range(3, 60, first=3)])
 def test_no_run_gets_to_a_line_that_holds_calls_unreached(seed: int, tmp_path: Path) -> None:
     drawn = DrawnProtocol(seed, tmp_path)
     drawn.properties = {"never": {"nothing": lambda all: all[0].value == 3}}
@@ -358,7 +358,7 @@ def test_no_run_gets_to_a_line_that_holds_calls_unreached(seed: int, tmp_path: P
 
 
 @pytest.mark.slow  # Runs a search.
-@pytest.mark.parametrize("seed", [0, *seed_range(5, 60, first=2)])
+@pytest.mark.parametrize("seed", [0, *seed_range(2, 60, first=2)])
 def test_no_counterexample_is_within_what_was_covered(seed: int, tmp_path: Path) -> None:
     drawn, searches = DrawnProtocol(seed, tmp_path), Shares(first_turn=2_000).only("searches")
     drawn.properties = {"never": drawn.properties["never"]}

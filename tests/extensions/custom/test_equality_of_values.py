@@ -93,6 +93,7 @@ WRAPPINGS = {
 
 
 @pytest.mark.slow  # Runs a search.
+@pytest.mark.each_value
 @pytest.mark.parametrize("wrapping", WRAPPINGS)
 @pytest.mark.parametrize("name", VALUES)
 def test_equal_values_that_differ_are_two_states(name: str, wrapping: str) -> None:

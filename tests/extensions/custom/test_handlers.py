@@ -417,6 +417,7 @@ class Link(Process):
 
 
 @pytest.mark.slow  # Runs a search.
+@pytest.mark.each_value
 @pytest.mark.parametrize("first_engine_work", [10_000, 10**8])
 @pytest.mark.parametrize("kind_of_property", ["never", "in_the_end"])
 def test_receive_is_never_called_with_a_message_from_much_later_in_the_run(

@@ -123,7 +123,7 @@ def explored(seed: int) -> tuple[int, int, int]:
 def test_no_effect_of_a_message_is_missed(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(explore, "what_grows", lambda system: ())  # Stubbed for speed.
     most = 0
-    for seed in seed_range(ci=8, soak=80):
+    for seed in seed_range(ci=2, soak=80):
         found = explored(seed)
         with monkeypatch.context() as without:
             without.setattr(HandlerSystem, "listener", lambda self, process: None)

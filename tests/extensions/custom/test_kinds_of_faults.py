@@ -56,6 +56,7 @@ def broadcast(kind: type[Process], *, uniform: bool = False, **options) -> Proto
 
 
 @pytest.mark.slow  # Runs a search.
+@pytest.mark.each_value
 @pytest.mark.parametrize("network", ["repeats", "once", "fifo"])
 @pytest.mark.parametrize("kind", [BestEffort, FromStart])
 def test_best_effort_broadcast_loses_agreement(kind: type[Process], network: str) -> None:

@@ -155,6 +155,7 @@ def test_a_default_argument_that_processes_share_gives_no_verdict(fresh_process)
 
 
 @pytest.mark.slow  # Runs a search.
+@pytest.mark.each_value
 @pytest.mark.parametrize(
     ("top", "use"),
     [
@@ -322,6 +323,7 @@ protocol = Protocol([Node] * 2, never={{
 
 
 @pytest.mark.slow  # Runs a search.
+@pytest.mark.each_value
 @pytest.mark.parametrize("method", ["searches", "proof"])
 @pytest.mark.parametrize("kind", CONSTANTS)
 def test_a_constant_keeps_its_identity(kind: str, method: str, module) -> None:

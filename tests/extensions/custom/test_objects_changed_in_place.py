@@ -133,7 +133,7 @@ def content(held: dict[str, Any]) -> str:
 
 @pytest.mark.slow  # Runs a search.
 def test_every_state_is_that_of_a_plain_program() -> None:
-    for seed in seed_range(ci=40, soak=400):
+    for seed in seed_range(ci=10, soak=400):
         first = Random(seed).choices(MAKERS, k=3)
         plain = {f"value {number}": make() for number, make in enumerate(first)}
         expected = [content(plain)]

@@ -37,6 +37,7 @@ def party(look, container=dict, guests=3, **promises) -> Protocol:
 
 
 @pytest.mark.slow  # Runs a search.
+@pytest.mark.each_value
 @pytest.mark.parametrize("container", [dict, Counter, lambda: defaultdict(int)])
 @pytest.mark.parametrize(
     "look",

@@ -18,6 +18,7 @@ from poqi_custom.processes.text import value_as_text, value_to_compare
 from poqi_custom.processes.thaw import thaw
 from poqi_traces import OwnTrace, own_from_text, own_html, write_own
 from tests.extensions.custom.helpers.ordinary_objects import BOXES, Note, Ring
+from tests.soaking import scaled
 
 
 class Thing:
@@ -77,7 +78,7 @@ def described(value, known: dict[int, int]):
 
 @pytest.mark.slow  # Runs a search.
 def test_a_copy_of_any_graph_is_the_same_graph() -> None:
-    for seed in range(150):
+    for seed in range(scaled(ci=38, soak=150)):
         roots = random_graph(seed)
         frozen, memo = freeze_together(roots), {}
         copies = [thaw(one, memo) for one in frozen]

@@ -54,6 +54,7 @@ READINGS = {
 }
 
 
+@pytest.mark.each_value
 @pytest.mark.parametrize("engine", ["auto", "plain"])
 @pytest.mark.parametrize("reading", READINGS)
 def test_an_attribute_counts_however_it_is_read(reading: str, engine: str) -> None:

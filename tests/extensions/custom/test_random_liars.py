@@ -89,6 +89,7 @@ def offers(spelling: str, is_fooled) -> Protocol:
 
 
 @pytest.mark.slow
+@pytest.mark.each_value
 @pytest.mark.parametrize("spelling", SPELLINGS)
 @pytest.mark.parametrize("is_fooled", [lambda price: price > 4, lambda price: price < 3])
 def test_liars_claim_numbers_beyond_the_honest_ones(spelling: str, is_fooled) -> None:

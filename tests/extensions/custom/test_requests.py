@@ -115,7 +115,7 @@ def test_only_a_request_can_be_optional() -> None:
 
 
 @pytest.mark.slow  # Runs a search.
-@pytest.mark.parametrize("seed", [0, 1, *seed_range(4, 120, first=2)])
+@pytest.mark.parametrize("seed", [0, 1, *seed_range(2, 120, first=2)])
 def test_an_optional_request_is_one_that_may_choose_to_do_nothing(
     seed: int, tmp_path: Path
 ) -> None:

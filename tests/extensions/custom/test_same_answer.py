@@ -60,7 +60,7 @@ def differs(seed: int) -> bool:
 
 def test_random_protocols_get_the_same_answer_without_numba_on_a_slow_machine() -> None:
     pytest.importorskip("numba")
-    assert list(filter(differs, seed_range(ci=2, soak=30))) == []
+    assert list(filter(differs, seed_range(ci=1, soak=30))) == []
 
 
 VOTERS = """

@@ -125,6 +125,6 @@ SOON = {"search_patience": 0, "short_search": 0, "stalled": 1, "random_first_wit
 )
 def test_turns_do_not_change_a_verdict(methods: tuple[str, ...]) -> None:
     shares = Shares(methods, **SHORT, **SOON)
-    for seed in seed_range(ci=30, soak=150):
+    for seed in seed_range(ci=8, soak=150):
         found = protocol_of(table := draw(seed)).check(budget=Budget(shares=shares))
         assert found.verdict.value == plain_verdict(table), seed

@@ -89,6 +89,7 @@ class FewRecords:
 
 
 @pytest.mark.slow  # Runs a search.
+@pytest.mark.each_value
 @pytest.mark.parametrize("voter", [Voter, Spoiler])
 @pytest.mark.parametrize(
     "more",

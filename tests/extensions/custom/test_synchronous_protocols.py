@@ -17,7 +17,7 @@ from poqi_checker.model import Findings, ModelError
 from poqi_checker.shares import Shares
 from poqi_traces.custom.trace import OwnTrace, write_own
 from tests.extensions.custom.helpers.drawn_protocols import DrawnProtocol
-from tests.soaking import seed_range
+from tests.soaking import scaled, seed_range
 from tests.spec.helpers import tlc
 
 MODELS = Path(__file__).parents[3] / "benchmarks" / "models"
@@ -171,7 +171,7 @@ def reachable(graph: dict, first: State, allowed: set[State]) -> set[State]:
 
 
 @pytest.mark.slow  # Runs a search.
-@pytest.mark.parametrize("seed", range(60))
+@pytest.mark.parametrize("seed", range(scaled(ci=15, soak=60)))
 def test_a_search_has_the_states_and_verdicts_of_a_plain_one(seed: int) -> None:
     drawn = Drawn(seed)
     protocol, (expected, states) = drawn.protocol(), drawn.expected()
@@ -235,6 +235,7 @@ GIVES_UP = {"gives up": lambda all: isinstance(all[0], Asker) and all[0].gave_up
 
 
 @pytest.mark.slow  # Runs a search.
+@pytest.mark.each_value
 @pytest.mark.parametrize("method", ["searches", "random_runs", "proof"])
 @pytest.mark.parametrize(
     ("faults", "gives_up"),
@@ -288,6 +289,7 @@ class Echo(Process):
 
 
 @pytest.mark.slow  # Runs a search.
+@pytest.mark.each_value
 @pytest.mark.parametrize("network", ["fifo", "repeats"])
 @pytest.mark.parametrize("other", [Beater, Echo])
 def test_a_timer_expires_also_if_messages_never_cease(other, network) -> None:
@@ -297,6 +299,7 @@ def test_a_timer_expires_also_if_messages_never_cease(other, network) -> None:
 
 
 @pytest.mark.slow  # Runs a search.
+@pytest.mark.each_value
 @pytest.mark.parametrize("network", ["fifo", "repeats"])
 @pytest.mark.parametrize("kind", ["in_the_end", "settles"])
 def test_nothing_holds_only_because_time_stands_still(kind, network) -> None:
@@ -307,7 +310,7 @@ def test_nothing_holds_only_because_time_stands_still(kind, network) -> None:
 
 
 @pytest.mark.slow  # Runs a search.
-@pytest.mark.parametrize("seed", [*range(4), *seed_range(10, 80, first=4)])
+@pytest.mark.parametrize("seed", [*range(4), *seed_range(3, 80, first=4)])
 def test_what_holds_without_synchrony_holds_with_it(seed: int, tmp_path: Path) -> None:
     drawn = DrawnProtocol(seed, tmp_path)
     without, protocol = verdicts(drawn.protocol().check()), drawn.protocol(synchronous=True)

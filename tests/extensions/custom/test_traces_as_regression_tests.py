@@ -156,7 +156,7 @@ def test_none_is_written_in_a_form_of_itf_and_null_still_opens(tmp_path: Path) -
 @pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "seed",
-    [1, 6, *seed_range(7, 80, first=7)],
+    [1, 6, *seed_range(2, 80, first=7)],
 )
 def test_each_trace_of_a_drawn_protocol_fails_on_it(seed: int, tmp_path: Path) -> None:
     drawn, path = DrawnProtocol(seed, tmp_path), tmp_path / "run.itf.json"
@@ -285,6 +285,7 @@ def test_a_fix_that_raises_an_error_is_none(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow  # Runs a search.
+@pytest.mark.each_value
 @pytest.mark.parametrize("has_values", [True, False])
 @pytest.mark.parametrize(
     "written", [lambda *parts: ("seat", *parts), lambda *parts: ["ticket", *parts]]
@@ -308,6 +309,7 @@ def test_a_lie_of_another_protocol_is_not_skipped(written, has_values, tmp_path:
 
 
 @pytest.mark.slow  # Runs a search.
+@pytest.mark.each_value
 @pytest.mark.parametrize("is_nested", [False, True])
 @pytest.mark.parametrize("liars", [0, 1])
 @pytest.mark.parametrize("order", list(permutations(range(3)))[1:])

@@ -74,6 +74,7 @@ def simulation(readings: Readings, seed: int) -> Simulation:
 
 
 @pytest.mark.slow  # Simulates nodes.
+@pytest.mark.each_value
 @pytest.mark.parametrize("name", EDITS)
 @pytest.mark.parametrize("seed", [0, *in_soak(1, 2, 3, 4, 5)])
 def test_an_edited_rule_is_followed(name: str, seed: int, monkeypatch: pytest.MonkeyPatch) -> None:

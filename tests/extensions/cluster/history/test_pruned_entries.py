@@ -57,6 +57,7 @@ def verdicts(folder, since):
 
 
 @pytest.mark.slow  # Runs real nodes.
+@pytest.mark.each_value
 @pytest.mark.parametrize("is_agreed", [True, False])
 @pytest.mark.parametrize(("kind", "limit"), [("days", 1e-6), ("gigabytes", 1e-5)])
 def test_a_raised_limit_explains_what_it_has_pruned_and_nothing_later(

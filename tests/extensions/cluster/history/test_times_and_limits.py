@@ -101,6 +101,7 @@ class Machine:
             assert not store.first_body or self.decided[store.first_body - 1] < self.true - DAY
 
 
+@pytest.mark.each_value
 @pytest.mark.parametrize("jump", [2 * YEAR, -2 * YEAR, DAY / 2])
 @pytest.mark.parametrize("hours", [3, 60])
 @pytest.mark.parametrize("restarts", [False, True])

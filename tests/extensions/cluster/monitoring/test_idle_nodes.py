@@ -59,6 +59,7 @@ def test_a_node_that_was_cut_off_during_a_repeated_input_is_healthy_again(tmp_pa
     run_lab(tmp_path, scenario)
 
 
+@pytest.mark.each_value
 @pytest.mark.parametrize("size", [2, 100_000])
 @pytest.mark.parametrize("keeps_inputs", [True, False])
 def test_an_input_that_is_repeated_at_another_node_leaves_nothing_waiting(

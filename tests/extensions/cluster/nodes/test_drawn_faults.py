@@ -21,7 +21,7 @@ def created(tmp_path_factory):
 
 
 @pytest.mark.slow  # Runs real nodes.
-@pytest.mark.parametrize("seed", sorted({*seed_range(ci=4, soak=500), *RARE_RUNS}))
+@pytest.mark.parametrize("seed", sorted({*seed_range(ci=2, soak=500), *RARE_RUNS}))
 def test_no_drawn_fault_breaks_a_promise(created, tmp_path, seed):
     run = DrawnRun(seed)
     try:
