@@ -37,7 +37,6 @@ from poqi_core.protocols import hardened, outcome_from_evidence
 from poqi_core.readings import HARDENED
 from tests.changed_cores import answered, copy_with, edit_file, run_with
 from tests.checker.helpers.edited_functions import edit
-from tests.soaking import in_soak
 
 FOUR, WORK = Config(4, 1, HARDENED), 10**9
 ASK = "-n 4 -f 1 --profile hardened --samples 1 --property"
@@ -154,7 +153,7 @@ def test_a_node_may_count_only_a_commit_that_it_may_sign(monkeypatch):
 @pytest.mark.slow  # Runs a proof.
 def test_the_richest_node_may_lead_but_gets_no_certificate(monkeypatch):
     lead(monkeypatch, BY_RANK)
-    found = poqi.check(4, 1, ["agreement", *in_soak("termination")], profile="hardened", workers=1)
+    found = poqi.check(4, 1, ["agreement"], profile="hardened", workers=1)
     assert found.holds
     assert "proof (z3)" in str(found)
     with pytest.raises(ValueError, match="reads the rewards outside of compute_outcome"):

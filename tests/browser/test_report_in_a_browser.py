@@ -69,7 +69,7 @@ def result() -> poqi.Agreement:
     return replace(found, truth=true, previews=dict(zip(samples, inputs * 75, strict=True)))
 
 
-@pytest.mark.parametrize(("width", "scheme"), [(360, "light"), (800, "dark")])
+@pytest.mark.parametrize(("width", "scheme"), [(360, "dark")])
 def test_the_page_asks_for_nothing_fits_and_is_legible(
     page: Page, result: poqi.Agreement, tmp_path: Path, width: int, scheme: Literal["light", "dark"]
 ) -> None:

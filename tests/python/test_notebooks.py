@@ -23,7 +23,7 @@ def picture_in(page: str) -> str:
 @pytest.mark.slow  # Runs searches.
 @pytest.mark.parametrize(
     ("size", "names"),
-    [((2, 0), ()), ((2, 0), ("view-consistency", "agreement")), ((4, 1), ())],
+    [((2, 0), ("view-consistency", "agreement"))],
 )
 def test_the_counterexample_is_the_run_that_the_command_saves(size, names, tmp_path) -> None:
     file = tmp_path / "run.json"

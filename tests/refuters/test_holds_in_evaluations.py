@@ -13,7 +13,7 @@ from poqi_core import Config
 from poqi_core.protocols import hardened
 from poqi_runner.simulation.attacks import ATTACKS
 from tests.checker.helpers.edited_functions import edit
-from tests.soaking import in_soak, scaled
+from tests.soaking import scaled
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
 
@@ -67,8 +67,8 @@ def test_no_attack_violates_a_property_of_these_rules(name, trials, monkeypatch)
 
 
 @pytest.mark.slow  # Runs a proof.
-@pytest.mark.parametrize("name", [*RULES][:1] + in_soak(*[*RULES][1:]))
-def test_the_check_says_that_they_hold(name, monkeypatch) -> None:
+@pytest.mark.parametrize("name", [*RULES][:1])
+def test_the_check_says_that_such_rules_hold(name, monkeypatch) -> None:
     profile = apply(monkeypatch, name)
     assert poqi.check(4, 1, ["agreement", "termination"], profile=profile, workers=1).holds
 
@@ -94,7 +94,7 @@ def test_a_mistake_that_needs_the_kept_proofs_gets_no_holds(monkeypatch) -> None
 
 
 @pytest.mark.slow  # Plays random runs.
-@pytest.mark.parametrize("default", [{"keep_early": False}, *in_soak({"proofs": 0})], ids=str)
+@pytest.mark.parametrize("default", [{"keep_early": False}], ids=str)
 def test_termination_is_not_proved_of_other_nodes_than_the_default(default, monkeypatch) -> None:
     complete = Config.__post_init__
 

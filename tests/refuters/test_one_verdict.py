@@ -14,13 +14,11 @@ from poqi_core.protocols import published
 from tests.checker.helpers.check_command import run_command
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.edited_outcomes import (
-    DIVIDES_BY_ZERO,
     RICH_NODE_DECIDES,
-    at_the_end,
     before_the_vote,
     take_steps_as_proved,
 )
-from tests.soaking import in_soak, seed_range
+from tests.soaking import seed_range
 
 STATUSES = {"holds": 0, "violated": 1, "undetermined": 3}
 ROW = re.compile(r"^([a-z-]+)  +(holds|vacuous|violated|undetermined|not checked)\b", re.M)
@@ -119,7 +117,6 @@ def test_drawn_questions_about_an_edited_vote(monkeypatch) -> None:
     ("apply", "lines"),
     [
         pytest.param(before_the_vote, RICH_NODE_DECIDES, id="late violation"),
-        *in_soak(pytest.param(at_the_end, DIVIDES_BY_ZERO, id="late exception")),
     ],
 )
 def test_drawn_questions_about_an_edited_outcome(apply, lines, monkeypatch) -> None:

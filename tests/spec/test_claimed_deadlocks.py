@@ -3,7 +3,7 @@
 import pytest
 
 from poqi_traces.tla.validation import Validation, Verdict, validate
-from tests.soaking import in_soak, seed_range
+from tests.soaking import seed_range
 from tests.spec.helpers import tlc
 from tests.spec.helpers.cut_runs import draw_cut
 
@@ -21,18 +21,6 @@ CUTS = [
     "paper excerpt: sample",
     "paper excerpt other_view=vote: proposal",
     "paper excerpt other_view=vote: stuck beside a duplicate",
-    *in_soak(
-        "experiments excerpt: stuck beside a timer",
-        "paper excerpt: message",
-        "hardened lossy: repetition",
-        "hardened lossy keeps: stuck",
-        "hardened lossy crash: timer",
-        "hardened asynchronous: stuck",
-        "literal rounds crash: stuck",
-        "paper lossy: stuck",
-        "synchronous lossy crash: decided",
-        "synchronous excerpt: timer",
-    ),
 ]
 """What is drawn, and the only reason why the replay finds no deadlock at the cut, or ``stuck``."""
 

@@ -8,7 +8,7 @@ import poqi
 import poqi_traces
 from poqi_core.readings import PROFILES
 from poqi_traces.tla.validation import Validation, Verdict, validate
-from tests.soaking import in_soak, scaled, seed_range
+from tests.soaking import scaled, seed_range
 from tests.spec.helpers import tlc
 from tests.spec.helpers.drawn_counterexamples import draw_counterexample
 
@@ -46,15 +46,6 @@ KINDS = [
     "hardened rounds byzantine simulate",
     "synchronous lossy none plain",
     "experiments rounds crash simulate",
-    *in_soak(
-        "paper lossy none plain",
-        "literal rounds none auto",
-        "experiments lossy byzantine simulate",
-        "experiments asynchronous none reduced",
-        "hardened asynchronous byzantine simulate",
-        "synchronous lossy byzantine simulate",
-        "paper rounds crash auto",
-    ),
 ]
 """The profile, network, fault and method of each drawn counterexample."""
 

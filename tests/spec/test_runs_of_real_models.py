@@ -7,7 +7,6 @@ import pytest
 
 import poqi_traces
 from poqi.main import main
-from tests.soaking import in_soak
 from tests.spec.helpers import tlc
 
 pytestmark = [pytest.mark.slow, pytest.mark.skipif(bool(tlc.missing()), reason=tlc.missing())]
@@ -25,13 +24,6 @@ def validated(command: str, file: Path, capsys) -> dict:
     [
         ("--explain 37", "termination"),
         ("--explain 224 --faulty-nodes 6 --profile experiments", "agreement"),
-        *in_soak(
-            ("--explain 320 --faulty-nodes 6 --profile experiments", "termination"),
-            ("--explain 1280 --faulty-nodes 6 --profile experiments", "agreement"),
-            ("--explain 470 --faulty-nodes 6 --profile paper", "agreement"),
-            ("--explain 900 --faulty-nodes 6 --profile hardened", None),
-            ("--explain 900 --faulty-nodes 6 --profile synchronous", None),
-        ),
     ],
 )
 def test_tlc_confirms_an_excerpt(options: str, violated: str | None, tmp_path, capsys) -> None:

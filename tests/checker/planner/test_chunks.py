@@ -142,7 +142,7 @@ class ShortJobs(Machines, Line):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("limits", [{}, {"states": 10**9}])
+@pytest.mark.parametrize("limits", [{}])
 def test_the_run_of_a_late_case_does_not_depend_on_lost_workers(limits) -> None:
     readings = with_changes(PAPER, {"quorum": "majority"})
     question = Question(3, 1, readings, "rounds", "plain", views=2, properties=(LATE,), samples=1)

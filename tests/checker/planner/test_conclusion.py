@@ -103,6 +103,7 @@ def test_safety_is_vacuous_if_no_node_finishes_without_faults(record, reason, mo
     assert said == [(reason is not None, reason), (True, "own"), (False, None)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("nodes", "is_edited", "verdict"),
     [(10, True, "holds"), (11, False, "holds"), (11, True, "undetermined")],

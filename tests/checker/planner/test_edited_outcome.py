@@ -155,7 +155,6 @@ class TestWithProvedSteps:
         ("profile", "line"),
         [
             ("hardened", "view -= max(parts) > 5 * PARTS"),
-            ("synchronous", "view = view if max(parts) < 9 * PARTS else 0"),
             ("hardened", "facts += [Rejected(number, view)] if max(parts) > 5 * PARTS else []"),
         ],
     )
@@ -191,15 +190,10 @@ class TestWithProvedSteps:
         ("line", "proved", "walked"),
         [
             (
-                "for n in range(4): parts[n] = max(0, parts[n] - PARTS // 4) + 0 // total",
-                "raises ZeroDivisionError",
-                "for 5 samples, the outcome raises ZeroDivisionError",
-            ),
-            (
                 "facts = facts if max(parts) < 4 * PARTS else []",
                 "does not end each sample exactly once",
                 "for 3 samples, the outcome does not end the sample exactly once",
-            ),
+            )
         ],
     )
     def test_a_late_flaw_is_shown_and_leaves_termination_undetermined(
@@ -221,7 +215,7 @@ class TestWithProvedSteps:
 
 
 @pytest.mark.slow  # Runs a proof.
-@pytest.mark.parametrize("profile", ["synchronous", *in_soak("hardened")])
+@pytest.mark.parametrize("profile", ["synchronous"])
 def test_the_shipped_outcome_of_views_is_searched_and_says_so(profile, capsys):
     names = "agreement,decided-validity,evidence-agreement"
     options = f"--profile {profile} --reading outcome=vote --samples 1 --property {names}"

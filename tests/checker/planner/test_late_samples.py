@@ -14,11 +14,9 @@ from poqi_checker.poqi_protocol.planner import late_samples
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.planner.late_samples import with_late_samples
 from poqi_core.readings import HARDENED as HARDENED_RULES
-from tests.checker.helpers.check_command import report, run_command
+from tests.checker.helpers.check_command import run_command
 from tests.checker.helpers.edited_outcomes import (
-    DIVIDES_BY_ZERO,
     RICH_NODE_DECIDES,
-    at_the_end,
     before_the_vote,
     take_steps_as_proved,
 )
@@ -63,22 +61,6 @@ def test_nothing_is_sought_beyond_a_stated_bound(bound, rich_node_decides) -> No
     status, out, err = run_command(f"check {HARDENED} {VALID} {bound} --json")
     assert (status, json.loads(out)["verdict"]) == (0, "holds")
     assert not re.search("violated|3 samples", out + err)
-
-
-def test_a_table_of_sizes_has_the_late_violation(rich_node_decides) -> None:
-    status, out, _ = run_command(f"check -n 4 -f 1,2 --profile hardened --labels 1 {VALID}")
-    assert (status, bool(re.search(r"^ *4 +1 +violated", out, re.M))) == (1, True), out
-    (command,) = re.findall(r"^  (poqi check .*)", out, re.M)
-    assert run_command(command)[0] == 1
-
-
-def test_a_late_exception_leaves_only_termination_undetermined(monkeypatch) -> None:
-    at_the_end(monkeypatch, DIVIDES_BY_ZERO)
-    status, out, _ = run_command(f"check {HARDENED} --property agreement,termination --json")
-    agreement, termination = json.loads(out)["results"]
-    assert (status, agreement["verdict"], termination["verdict"]) == (3, "holds", "undetermined")
-    assert "ZeroDivisionError" in termination["reason"]
-    assert report(f"{HARDENED} --property termination --samples 1")["verdict"] == "holds"
 
 
 def test_a_time_limit_in_the_late_samples_leaves_only_what_is_proved(

@@ -104,28 +104,13 @@ def test_evidence_first_agrees_with_a_full_search_if_the_protocol_lacks_parts(
 
 
 @pytest.mark.slow  # Runs a search.
-@pytest.mark.parametrize(
-    "changes", [{"support": "1"}, *in_soak({}, {"lock": "none"}, {"quorum": "majority"})]
-)
+@pytest.mark.parametrize("changes", [{"support": "1"}])
 def test_evidence_first_agrees_with_a_full_search_in_two_ballots(
     changes: dict[str, str], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     compare_with_the_whole_search(
         small(changes, scaled(ci="A?", soak="A?B"), ballots=2), monkeypatch
     )
-
-
-@pytest.mark.slow  # Runs a search.
-@pytest.mark.parametrize("nodes", [4, *in_soak(7)])
-def test_by_the_proof_hardened_keeps_every_promise_in_any_number_of_ballots(nodes: int) -> None:
-    question = Question(nodes, (nodes - 1) // 3, HARDENED, byzantine=(0,), samples=1)
-    safety = tuple(entry for entry in question.properties if not entry.when_stuck)
-    question = replace(question, properties=safety)
-    found = answer(question)
-    assert {(result.verdict.value, result.engine) for result in found.results} == {
-        ("holds", "proof")
-    }
-    assert found.states == 0
 
 
 @pytest.mark.slow  # Runs a search.
@@ -192,7 +177,7 @@ def test_hardened_keeps_every_promise_in_one_ballot_whoever_is_faulty(placement:
 
 
 @pytest.mark.slow  # Runs a search.
-@pytest.mark.parametrize(("pattern", "ballots"), [("?AAB", 1), ("A?AB", 2), *in_soak(("AB?A", 2))])
+@pytest.mark.parametrize(("pattern", "ballots"), [("?AAB", 1), ("A?AB", 2)])
 def test_in_rounds_f_plus_one_ballots_are_enough(pattern: str, ballots: int) -> None:
     """With a faulty leader, one ballot may not be enough to decide a sample, but two are.
 

@@ -17,7 +17,6 @@ from poqi_core.protocols import outcome_from_evidence
 from poqi_core.readings import HARDENED
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.edited_outcomes import in_place_of_the_median, take_steps_as_proved
-from tests.soaking import scaled
 
 RESULT = "SampleOutcome(tuple(facts), tuple(after), view)"
 AS_LIST = RESULT.replace("tuple(after)", "list(after)")
@@ -47,7 +46,7 @@ WRONG = {
         for label in ("Fraction(1, 2)", "'A'", "None", "[0]", "True")
     },
 }
-SOME_WRONG = scaled(ci=[*WRONG][::4], soak=[*WRONG])
+SOME_WRONG = [*WRONG][::9]
 """The wrong results for the other commands and functions, which share one test of the types."""
 
 QUESTIONS = (

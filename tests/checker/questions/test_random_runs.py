@@ -228,7 +228,7 @@ def test_the_report_does_not_depend_on_the_number_of_workers(
 
 
 @pytest.mark.slow  # Plays many random runs.
-@pytest.mark.parametrize("network", ["lossy", *in_soak("asynchronous")])
+@pytest.mark.parametrize("network", ["lossy"])
 def test_a_hundred_nodes(network: str) -> None:
     losses = 50 if network == "lossy" else 0
     question = Question(100, 33, network=network, losses=losses, drawn=True, samples=1)

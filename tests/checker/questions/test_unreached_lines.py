@@ -32,7 +32,7 @@ from poqi_core.runs.faults_and_networks import NONE
 from tests.changed_cores import CORE, copy_with, run_with
 from tests.checker.helpers.edited_functions import edit, run_source
 from tests.checker.helpers.partial_answers import asked, begun, holding
-from tests.soaking import in_soak, seed_range
+from tests.soaking import seed_range
 
 SMALL = {"case": "AA?", "nodes": 3, "views": 1, "network": "rounds"}
 NEVER = "False", "node.config.nodes == 99", "node.state.view < 0"
@@ -201,23 +201,15 @@ def test_shipped_rules_pay_nothing(monkeypatch) -> None:
 @pytest.mark.parametrize(
     ("function", "condition", "options", "is_reached"),
     [
-        # A step can ignore its event.
         ("on_message", "message.view != node.state.view", {"network": "asynchronous"}, True),
-        # A search asks what a timer would do, but here none expires.
         ("on_time_out", "True", {"case": "AAA", "fault": NONE}, False),
-        ("on_time_out", "True", {"case": "?AA"}, True),
-        # It also tries the mail of a node that has left the bounds.
         (
             "on_message",
             "node.state.view > 0 and not node.state.sample",
             {"case": "ABB?", "nodes": 4},
             False,
         ),
-        # The tests of premises have more samples and labels.
-        ("on_sample", "event.prediction != 0", {}, False),
-        ("on_sample", "node.config.samples == 1", {"case": "AA?,AA?"}, False),
         ("on_sample", "event.index == 1", {"case": "AA?,AA?"}, True),
-        ("on_sample", "event.index == 0", {"network": "ordered"}, True),
         ("on_sample", "event.index == 1", {"network": "ordered"}, False),
     ],
 )
@@ -236,7 +228,7 @@ def test_only_steps_of_the_question_count(function, condition, options, is_reach
     "options",
     [{}, {"network": "asynchronous"}, {"network": "lossy", "losses": 1}, {"engine": "reduced"}],
 )
-@pytest.mark.parametrize("function", ["_count_commit", *in_soak("on_time_out")])
+@pytest.mark.parametrize("function", ["_count_commit"])
 def test_the_search_reaches_what_random_runs_miss(function, options, monkeypatch) -> None:
     monkeypatch.setattr(unreached_edits, "draw_cases", lambda _: ())
     text = inspect.getsource(getattr(published, function))

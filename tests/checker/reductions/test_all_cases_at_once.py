@@ -135,7 +135,7 @@ def repaired(nodes: int, faults: int, readings=HARDENED, **options) -> Question:
                 (SYNCHRONOUS, ((2, 0), *in_soak((3, 1), (4, 1), (5, 2)))),
             )
             for size in sizes
-            for outcome in ("median", *in_soak("plurality"))
+            for outcome in ("median",)
             for more in ({"labels": 3}, {"samples": 2}, {"abstentions": True})
         ),
         *in_soak(

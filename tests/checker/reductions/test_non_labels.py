@@ -33,7 +33,6 @@ from tests.checker.helpers.partial_answers import asked
 from tests.checker.helpers.read_field_trials import IN_VIEWS, decide_if, search
 from tests.checker.helpers.safeguards import obstacle_to_views
 from tests.checker.helpers.unsafe_edits import harmless
-from tests.soaking import in_soak
 
 pytestmark = pytest.mark.slow  # Searches edited rules.
 
@@ -70,7 +69,7 @@ def test_the_shipped_validation_refuses_them(monkeypatch) -> None:
 @pytest.mark.parametrize(
     "condition",
     [
-        *in_soak("message.final is None"),
+        "message.final is None",
         "message.final == -1",
         "state.log.heard and message.final is None",
     ],

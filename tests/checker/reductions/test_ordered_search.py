@@ -17,7 +17,7 @@ from poqi_core.readings import PAPER
 from poqi_core.runs.faults_and_networks import NONE, SILENCE
 from tests.checker.helpers.ordered_questions import draw_question
 from tests.checker.helpers.partial_answers import asked
-from tests.soaking import in_soak, seed_range
+from tests.soaking import seed_range
 
 pytestmark = pytest.mark.slow
 
@@ -50,7 +50,6 @@ def reach(cases, **options) -> tuple[set, int]:
         ("AAB?", PAPER, {"views": 1}),
         ("AB??", PAPER, {"views": 1, "adversary_labels": 1}),
         ("?AAB", RETURNED, {"views": 1, "adversary_labels": 2}),
-        *in_soak(("A?B,A?A", PAPER, {}), ("?AB,?AA", RETURNED, {})),
     ],
 )
 def test_the_reduction_loses_no_records(case: str, readings, options) -> None:

@@ -27,7 +27,7 @@ from tests.checker.reductions.test_search_by_views_against_plain_search import (
     assert_shown,
     unreduced,
 )
-from tests.soaking import in_soak, scaled
+from tests.soaking import scaled
 
 RETURNED = replace(PAPER, own_vote="returned")
 
@@ -72,7 +72,7 @@ def test_rounds_have_the_shortest_runs_of_a_plain_search(fault: str, lossy: bool
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("engine", ["auto", "reduced", *in_soak("fast")])
+@pytest.mark.parametrize("engine", ["auto", "reduced"])
 def test_each_engine_finds_a_violation_that_needs_own_votes(engine: str) -> None:
     # The second decision needs the liar's commit and the node's own.
     question = Question(

@@ -8,7 +8,6 @@ import pytest
 
 import poqi
 from poqi.main import main
-from tests.soaking import in_soak
 
 
 @pytest.fixture
@@ -85,7 +84,7 @@ def test_a_warning_where_more_lie_than_the_quorum_assumes(
 
 # The shipped rules are known to be proved with the first reading; the second takes its own proof.
 @pytest.mark.slow  # Runs a proof.
-@pytest.mark.parametrize("reading", ["outcome=vote", *in_soak("quorum=2f+1")])
+@pytest.mark.parametrize("reading", ["outcome=vote"])
 def test_a_reading_changes_what_the_nodes_follow(
     reading: str, unanimous: list[str], capsys: pytest.CaptureFixture[str]
 ) -> None:

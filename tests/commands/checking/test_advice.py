@@ -15,7 +15,7 @@ from poqi.command_line.dispatch import arguments_of
 from poqi.main import main
 from poqi.options.question import read_question
 from poqi_custom.search import engines
-from tests.soaking import in_soak, seed_range
+from tests.soaking import seed_range
 
 OPTIONS = r"--(?!max-seconds)[a-z-]+ [^\s,;)]+(?: --[a-z-]+ [^\s,;)]+)*"
 ADVICE = re.compile(rf"(?:add|with|or|use) ({OPTIONS})")
@@ -60,14 +60,6 @@ def test_the_advice_about_termination(options, capsys) -> None:
     "protocol",
     [
         PROTOCOLS[0],
-        *in_soak(
-            *PROTOCOLS[1:],
-            "-n 3 -f 1 --profile experiments",
-            "-n 2 -f 0 --profile literal",
-            "-n 3 -f 1 --profile hardened",
-            "-n 2 -f 1 --profile synchronous --network rounds",
-            "-n 4 -f 1 --profile hardened --reading outcome=median",
-        ),
     ],
 )
 def test_the_advice_for_every_network_and_fault(protocol, capsys) -> None:

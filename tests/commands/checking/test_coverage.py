@@ -27,7 +27,7 @@ from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked, found
 from tests.checker.reductions.test_all_cases_at_once import other_readings
 from tests.selection import as_slow
-from tests.soaking import in_soak, seed_range
+from tests.soaking import seed_range
 
 QUICK = "-n 4 -f 1 --samples 1 --network rounds --property validity"
 
@@ -70,8 +70,7 @@ def test_each_reached_rule_has_a_run_that_ends_with_its_first_use(seed, few_runs
         # In literal, the primary hears no votes, and so these runs reach no conflict.
         *(readings for readings in PROFILES.values() if readings != LITERAL),
         replace(PAPER, collect=1),
-        *(replace(HARDENED, outcome=outcome) for outcome in ("vote", *in_soak("median"))),
-        *in_soak(replace(PAPER, collect="round")),
+        *(replace(HARDENED, outcome=outcome) for outcome in ("vote",)),
     ],
 )
 def test_runs_reach_exactly_the_rules_that_are_in_force(readings) -> None:

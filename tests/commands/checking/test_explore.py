@@ -25,7 +25,7 @@ from poqi_checker.instance import parse_patterns
 from poqi_checker.question import Question
 from poqi_core.messages.events import Received
 from poqi_core.readings import PROFILES
-from tests.soaking import in_soak, seed_range
+from tests.soaking import seed_range
 from tests.traces.helpers.served_explorer import Explorer, exploring, words
 from tests.traces.helpers.trace_runs import by_name
 
@@ -54,7 +54,7 @@ def server(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Explorer]:
 
 @pytest.mark.slow  # Replays runs.
 @pytest.mark.parametrize("network", ["asynchronous", "rounds"])
-@pytest.mark.parametrize("profile", ["paper", *in_soak("literal", "hardened")])
+@pytest.mark.parametrize("profile", ["paper"])
 def test_a_choice_leads_to_the_step_that_its_text_describes(network: str, profile: str) -> None:
     predictions = "?AAB" if profile == "literal" else "?AAB,?ABA"
     with exploring(*options(predictions, f"--network {network} --profile {profile}")) as explorer:

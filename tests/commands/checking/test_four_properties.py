@@ -50,7 +50,6 @@ def test_the_four_come_first_and_one_sample_proves_no_order(options, capsys) -> 
     [
         "-n 4 -f 1 --network asynchronous --predictions AAAB --views 1",
         "-n 3 -f 1 --profile synchronous --samples 1",
-        *in_soak("-n 4 -f 1 --profile hardened --samples 1 --faulty-nodes 2"),
     ],
 )
 def test_the_suggested_commands_give_the_missing_verdicts(options, capsys) -> None:

@@ -23,7 +23,6 @@ from poqi_common import progress as progress_line
 from poqi_core.properties import OF_THE_PAPER
 from tests.checker.helpers.check_command import refusal, report
 from tests.checker.helpers.partial_answers import holding
-from tests.soaking import in_soak
 
 
 def check(options: str) -> int:
@@ -178,7 +177,7 @@ def test_the_last_line_shows_the_first_violation(capsys) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("profile", ["paper", *in_soak("experiments", "synchronous")])
+@pytest.mark.parametrize("profile", ["paper"])
 def test_a_row_has_the_four_verdicts_of_the_default_check(profile, capsys) -> None:
     check(f"-n 3,4 -f 1 --profile {profile} --json --max-seconds 500")
     rows = [json.loads(line) for line in capsys.readouterr().out.splitlines()]

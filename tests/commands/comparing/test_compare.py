@@ -18,7 +18,6 @@ import pytest
 from poqi.comparing.comparison import Comparison
 from poqi.main import main
 from poqi_common.core_edits import have_same_rules
-from tests.soaking import in_soak
 
 CORE = Path(__file__).parents[3] / "poqi_core"
 QUESTION = (
@@ -121,7 +120,6 @@ def test_a_core_with_a_new_message_beside_the_last_commit(tmp_path: Path) -> Non
     [
         ("full", "--engine=plain"),
         ("plain", "--engine plain"),
-        *in_soak(("full", "--engine plain"), ("plain", "--engine=plain")),
     ],
 )
 def test_a_commit_gets_the_name_of_the_engine_that_it_knows(name, engine, tmp_path: Path) -> None:

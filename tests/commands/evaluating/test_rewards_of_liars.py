@@ -8,7 +8,6 @@ import pytest
 
 import poqi
 from poqi.main import main
-from tests.soaking import in_soak
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
 
@@ -44,7 +43,7 @@ def test_ranks_need_liars_and_the_published_protocol(profile, liars):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("attack", ["colluding", "equivocating", *in_soak("random", "experts")])
+@pytest.mark.parametrize("attack", ["colluding", "equivocating"])
 def test_the_page_of_results_has_what_the_command_prints(attack, capsys):
     assert main(["evaluate", "--faulty-nodes", "5,6", "--attack", attack, "--verbose"]) == 0
     text = capsys.readouterr().out

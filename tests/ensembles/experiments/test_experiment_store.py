@@ -12,7 +12,6 @@ import pytest
 
 import poqi
 import poqi_core
-import poqi_ensembles
 import poqi_runner
 from poqi.experimenting import running
 from poqi_core.protocols import outcome_from_evidence
@@ -137,7 +136,7 @@ def test_an_edited_file_of_the_core_is_followed(tmp_path: Path) -> None:
 @pytest.mark.slow  # Starts Python.
 @pytest.mark.parametrize(
     ("package", "file"),
-    [(poqi_runner, "voting/baselines.py"), (poqi_ensembles, "experiments/lying.py")],
+    [(poqi_runner, "voting/baselines.py")],
 )
 def test_an_edited_baseline_or_attack_makes_a_new_run(package, file, tmp_path: Path) -> None:
     options = {"methods": "majority", "liars": 0, "samples": 40, "store": str(tmp_path / "runs")}

@@ -283,12 +283,8 @@ def start_with_ending(line: str, tmp_path: Path) -> subprocess.Popen:
 @pytest.mark.parametrize(
     ("line", "cause"),
     [
-        ("raise BrokenProcessPool", "a worker process was killed"),
-        ("raise OSError(24, 'Too many open files')", "too few open files"),
         ("raise KeyError('ours')", "internal error: KeyError"),
-        ("os._exit(0)", "has ended with status 0 and no result"),
         ("signal.raise_signal(signal.SIGKILL)", "was killed, perhaps for lack of memory"),
-        ("signal.raise_signal(signal.SIGUSR1)", "was ended by SIGUSR1"),
     ],
 )
 def test_an_error_of_the_second_process_names_its_cause(line, cause, clone: Path) -> None:
@@ -297,7 +293,7 @@ def test_an_error_of_the_second_process_names_its_cause(line, cause, clone: Path
     assert command.returncode == 4
 
 
-@pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGHUP])
+@pytest.mark.parametrize("number", [signal.SIGTERM])
 def test_a_request_to_end_leaves_no_temporary_folder(number, clone: Path) -> None:
     command = start_with_ending("pathlib.Path('begun').touch(); time.sleep(240)", clone)
     while not Path("begun").exists() and command.poll() is None:

@@ -6,7 +6,7 @@ import pytest
 
 from tests.ensembles.helpers.bystanders import Outcome
 from tests.ensembles.helpers.script_tables import QUALITIES, draw, judge
-from tests.soaking import seed_range
+from tests.soaking import scaled, seed_range
 
 pytestmark = pytest.mark.slow
 
@@ -18,7 +18,7 @@ READ_BEFORE = """
 
 
 def test_tables_that_a_release_reads_rightly_keep_their_figures_and_get_no_warning(tmp_path):
-    for seed in READ_BEFORE.split():
+    for seed in READ_BEFORE.split()[: scaled(ci=20, soak=None)]:
         script = draw(int(seed))
         assert judge(script, tmp_path / seed) == (Outcome.RIGHT, []), script
 

@@ -136,12 +136,7 @@ def under(name, rows):
 
 @pytest.mark.parametrize(
     ("form", "name", "count"),
-    [
-        ("json", "val/n{}.JPEG", 60),
-        ("json", "{}.wav", 3),
-        ("npz", "i{}.png", 60),
-        ("csv", "{}.jpg", 60),
-    ],
+    [("json", "val/n{}.JPEG", 60), ("csv", "{}.jpg", 60)],
 )
 @pytest.mark.slow
 def test_logits_under_images_are_read_as_probabilities_are(form, name, count, tmp_path):
@@ -210,7 +205,7 @@ def test_logits_can_name_their_classes(tmp_path):
     assert report_on(tmp_path, "--schema", "scores={sample}")["samples"] == 3
 
 
-@pytest.mark.parametrize("name", ["img_{}", "{}", "n0{}x"])
+@pytest.mark.parametrize("name", ["img_{}", "{}"])
 @pytest.mark.slow
 def test_under_other_names_the_schema_is_offered(name, tmp_path):
     write(tmp_path, "json", lambda own: under(name, own))

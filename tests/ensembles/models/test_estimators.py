@@ -94,15 +94,9 @@ SOURCES = ["a.csv", "frame", *[*FILES][1:]]
 
 
 @pytest.mark.slow  # Fits estimators.
-@pytest.mark.parametrize(
-    ("kind", "source"),
-    [
-        (kind, source)
-        for row, kind in enumerate(KINDS)
-        for column, source in enumerate(SOURCES)
-        if column < 2 or (row + column) % 2
-    ],
-)
+@pytest.mark.each_value
+@pytest.mark.parametrize("kind", KINDS)
+@pytest.mark.parametrize("source", SOURCES)
 def test_a_vote_is_the_estimators_own_prediction(kind: str, source: str) -> None:
     random = np.random.default_rng([KINDS.index(kind), SOURCES.index(source)])
     texts = pd.DataFrame({name: random.choice(cells, 40) for name, cells in CELLS.items()})

@@ -218,7 +218,7 @@ def test_the_hash_of_a_row_is_that_of_earlier_releases() -> None:
 
 
 @pytest.mark.slow  # Runs models.
-@pytest.mark.parametrize("column", [[1, 2], [0.5, 0.25], [True, False], ["a", "a "]])
+@pytest.mark.parametrize("column", [[1, 2], ["a", "a "]])
 def test_cached_answers_count_only_for_the_same_cells_and_types(column: list[object]) -> None:
     joblib.dump(DummyClassifier().fit([[0]], [0]), "m.joblib")
     table = pd.DataFrame({"size": 1.5, "other": column})

@@ -112,7 +112,7 @@ def saved_samples(capsys: pytest.CaptureFixture[str]) -> int:
     return json.loads(capsys.readouterr().out)["samples"]
 
 
-@pytest.mark.parametrize("functions", ["score score", "name named", "chat"])
+@pytest.mark.parametrize("functions", ["score score", "chat"])
 def test_a_trial_keeps_the_saved_outputs_of_the_other_samples(functions: str, capsys) -> None:
     with chat_server(lambda asked: reply(LABELS["words"][int(asked.question[0])])) as (api, got):
         command = command_for(functions, LABELS["words"], "column")

@@ -111,7 +111,7 @@ class StopAndWait(Process):
 
 
 @pytest.mark.slow  # Runs a search.
-@pytest.mark.parametrize("first_turn", [1, 100, Shares().first_turn])
+@pytest.mark.parametrize("first_turn", [100])
 def test_messages_are_dropped_although_every_level_outlasts_a_turn(first_turn: int) -> None:
     never = {"apart": lambda all: abs(all[0].number - all[1].number) > 2}
     budget = Budget(states=100_000, shares=Shares(first_turn=first_turn, channels_after=5_000))

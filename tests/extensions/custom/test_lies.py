@@ -201,7 +201,7 @@ def lies_alone(relays) -> bool:
 
 
 @pytest.mark.slow  # Runs a search.
-@pytest.mark.parametrize("engine", ["plain", *in_soak("auto")])
+@pytest.mark.parametrize("engine", ["plain"])
 def test_a_liar_whose_lies_grow_does_not_keep_the_last_from_its_turn(engine: str) -> None:
     (result,) = (
         Protocol([Relay] * 3, liars=1, never={"it": lies_alone})

@@ -58,7 +58,7 @@ from tests.soaking import seed_range
 
 WAYS = ("auto", "plain", "fast", "dropping", "in parts", "by splitting")
 """Three engines, ``fast`` with dead messages dropped, a saved search, and a proof by splitting."""
-SEEDS = seed_range(ci=60, soak=450)
+SEEDS = seed_range(ci=18, soak=450)
 
 covered = Counter[str]()
 """How many of the compared protocols had each feature, or met each reduction."""

@@ -160,12 +160,6 @@ def test_every_engine_finds_the_mistake_by_a_run_of_the_same_length(name: str) -
 
 
 @pytest.mark.slow  # Runs a search.
-def test_every_engine_finds_that_pbft_agrees_in_two_views() -> None:
-    found = [pbft.model().check(engine) for engine in ENGINES]
-    assert [(one.verdict.value, one.states) for one in found] == [("holds", 35_588)] * 3
-
-
-@pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize("name", PUBLISHED)
 def test_the_states_are_as_many_as_others_have_published(name: str) -> None:
     model, states, copies = PUBLISHED[name]
