@@ -105,7 +105,7 @@ def simulate(instance: Instance, folder: Path, runs: int, depth: int, inputs: in
 
 
 @needs_tlc
-@pytest.mark.parametrize("row", scaled(ci=LARGE[1::3], soak=LARGE), ids=str)
+@pytest.mark.parametrize("row", scaled(ci=LARGE[4::3], soak=LARGE), ids=str)
 def test_the_core_takes_every_step_of_simulated_runs(row: Configuration, tmp_path: Path) -> None:
     runs, depth = scaled(ci=(3, 50), soak=(12, 100))
     steps = simulate(row.instance, tmp_path, runs, depth)

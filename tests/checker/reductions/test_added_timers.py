@@ -148,6 +148,7 @@ def silent_primary(**options):
     return asked("decided-validity", TIMEOUTS, 6, 1, "?AA???", views=1, fault=SILENCE, **options)
 
 
+@pytest.mark.each_value
 @in_each_kind_of_search
 @pytest.mark.parametrize("order", RACES)
 def test_an_added_timer_expires_before_or_after_the_timeouts(order, options, monkeypatch) -> None:

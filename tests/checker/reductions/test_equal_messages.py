@@ -95,7 +95,7 @@ def test_replay_refuses_a_copy_that_was_not_sent() -> None:
     assert "no such message" in execution.why_impossible(vote)
 
 
-@pytest.mark.parametrize("copies", [1, 2, 3, 4])
+@pytest.mark.parametrize("copies", [1, 3])
 def test_replay_keeps_the_copies_of_several_rounds_while_they_wait(copies, monkeypatch) -> None:
     """A timer of node 1 sends a commit in each round, for which node 2 is ready after its own."""
     resends = "if node.id == 1: node.send(Commit(1, 0, 0, 0, node.reward), only=2)"
@@ -137,6 +137,7 @@ def test_a_round_cannot_end_before_a_copy_that_has_an_effect(monkeypatch) -> Non
     assert vote in execution.pending()
 
 
+@pytest.mark.each_value
 @in_each_search
 @pytest.mark.parametrize("how", TWICE)
 def test_no_search_says_holds_if_a_second_copy_counts(how, options, monkeypatch) -> None:

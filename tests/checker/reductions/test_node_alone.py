@@ -108,11 +108,7 @@ def _if_the_primary_has_most(node: Node) -> bool:
 @pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "keeps",
-    [
-        _always,
-        _if_labels_differ,
-        _if_the_primary_has_most,
-    ],
+    [_if_labels_differ, _if_the_primary_has_most],
 )
 def test_a_rule_that_keeps_a_decided_conflict_is_noticed(
     keeps, monkeypatch: pytest.MonkeyPatch

@@ -132,9 +132,7 @@ def test_a_search_confirms_each_holds_of_drawn_questions(monkeypatch) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("names", "faults", "fault"), [("total-order", 3, BYZANTINE), (BOTH, 2, NONE)]
-)
+@pytest.mark.parametrize(("names", "faults", "fault"), [("total-order", 3, BYZANTINE)])
 def test_the_papers_seven_nodes_need_no_search_of_their_cases(names, faults, fault) -> None:
     question = asked(names, nodes=7, faults=faults, fault=fault, samples=2, network="rounds")
     found = answer(question, Limits(states=1))

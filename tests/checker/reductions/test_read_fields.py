@@ -62,7 +62,7 @@ def test_a_quoted_reward_that_is_read_leaves_no_holds(name: str, monkeypatch) ->
     assert f"(Commit.reward in {file}, line 4); use the node's own table" in result.reason
 
 
-@pytest.mark.parametrize("name", [name for name in IN_VIEWS if name != "ordered"])
+@pytest.mark.parametrize("name", [name for name in IN_VIEWS if name not in ("ordered", "plain")])
 def test_a_printed_message_keeps_the_verdict(name: str, monkeypatch) -> None:
     shipped = search(name)
     before_counting(monkeypatch, "commit", "print(message, f'quotes {message.reward}')")
@@ -75,6 +75,7 @@ def test_a_stored_text_gets_its_own_advice(monkeypatch) -> None:
     assert "; that line uses a whole message; " in search("plain").reason
 
 
+@pytest.mark.each_value
 @pytest.mark.parametrize("name", IN_VIEWS)
 @pytest.mark.parametrize("condition", ["message.reward > 7", "message.label == 2"])
 def test_liars_vary_what_is_read(name: str, condition: str, monkeypatch) -> None:

@@ -95,6 +95,7 @@ USES = {
 }
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.each_value
 @pytest.mark.parametrize("use", USES)
 @pytest.mark.parametrize("states", [(START, OTHER), (OTHER, START)], ids=["forth", "back"])
@@ -166,6 +167,7 @@ def test_the_bound_on_views_does_not_bind_a_node_that_has_finished(monkeypatch) 
     assert not is_stale()
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize(
     ("write", "goes_forward"),
     [
