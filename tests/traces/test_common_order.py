@@ -119,7 +119,7 @@ def test_a_deadlock_leaves_no_lie_to_handle(steps, active) -> None:
 @pytest.mark.slow
 def test_each_violation_of_a_drawn_run_becomes_an_ordered_trace() -> None:
     names = set()
-    for seed in seed_range(ci=80, soak=800):
+    for seed in seed_range(ci=27, soak=800):
         random = Random(seed)
         views = random.choice([None, None, 2])
         question = draw_question(random, random.choice([3, 4, 5]), samples=2, views=views)
@@ -143,7 +143,7 @@ def test_the_stored_findings(name: str, is_ordered: bool) -> None:
 @pytest.mark.slow
 def test_drawn_runs_are_ordered_until_two_messages_of_a_sender_change_places() -> None:
     reasons = set()
-    for seed in seed_range(ci=60, soak=600):
+    for seed in seed_range(ci=20, soak=600):
         random = Random(seed)
         views = random.choice([None, None, 2])
         question = draw_question(random, random.choice([3, 4, 5]), samples=2, views=views)

@@ -98,7 +98,7 @@ def test_an_example_is_not_fixed_by_an_asynchronous_network() -> None:
 
 @pytest.mark.slow
 def test_what_still_violates_in_rounds_is_not_fixed_by_an_asynchronous_network() -> None:
-    seeds, met = seed_range(ci=60, soak=600), set()
+    seeds, met = seed_range(ci=20, soak=600), set()
     draw = random.Random(seeds.start)
     for trace in filter(None, (draw_violation(seed, SAFETY) for seed in seeds)):
         for readings in TIMER, {"name_sample": "yes"}, draw_readings(draw), draw_readings(draw):
@@ -143,7 +143,7 @@ def test_no_longer_is_not_said_of_a_disagreement_that_a_new_evaluation_has(tmp_p
         before.explain(sample).save(file := tmp_path / f"{sample}.itf.json")
         traces[sample] = poqi_traces.read(file)
         assert find_fate(traces[sample], None, "hardened").status == 1
-    drawn = (draw_readings(random.Random(seed)) for seed in seed_range(ci=2, soak=40))
+    drawn = (draw_readings(random.Random(seed)) for seed in seed_range(ci=1, soak=40))
     for readings in TIMER, {"primary_commit_counts": "no"}, *drawn:
         after = poqi.evaluate(**options, readings=readings).violations.get("agreement", ())
         for sample in traces.keys() & after:

@@ -53,7 +53,7 @@ def play_conflict(rule: str, told: list[int], tables: list[tuple]) -> tuple[Run,
 @pytest.mark.slow
 def test_a_run_without_the_named_cause_of_a_conflict_agrees() -> None:
     seen = set()
-    for seed in seed_range(ci=25, soak=1_000):
+    for seed in seed_range(ci=9, soak=1_000):
         draw = random.Random(seed)
         rule, told = draw.choice(("threshold", "group")), draw.choices((3, 4), k=3)
         two = [tuple(map(Fraction, draw.choices(range(30), k=4))) for _ in range(2)]

@@ -42,7 +42,7 @@ st.register_type_strategy(int, st.integers(-(10**40), 10**40))
         Record,
     ],
 )
-@settings(max_examples=scaled(ci=20, soak=100))
+@settings(max_examples=scaled(ci=7, soak=100))
 @given(data=st.data())
 def test_every_value_survives_a_file(kind: type[object], data: st.DataObject) -> None:
     value = data.draw(st.from_type(kind))

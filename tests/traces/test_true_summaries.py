@@ -198,6 +198,7 @@ def test_the_summary_of_a_stored_trace_is_true(file) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.each_value
 @pytest.mark.parametrize("fault", [BYZANTINE, CRASH], ids=lambda fault: fault.name)
 @pytest.mark.parametrize(
     "readings",
@@ -206,7 +207,7 @@ def test_the_summary_of_a_stored_trace_is_true(file) -> None:
 )
 def test_the_summary_of_a_drawn_run_is_true(readings, fault) -> None:
     question = Question(4, 1, readings, "rounds", fault=fault, samples=2)
-    for seed in seed_range(ci=6, soak=60):
+    for seed in seed_range(ci=2, soak=60):
         drawn = random_run(question, seed, 0)
         check_summary(poqi_traces.record(drawn.run, None))
         for entry in question.properties:

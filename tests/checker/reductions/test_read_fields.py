@@ -76,6 +76,7 @@ def test_a_stored_text_gets_its_own_advice(monkeypatch) -> None:
 
 
 @pytest.mark.each_value
+@pytest.mark.each_value
 @pytest.mark.parametrize("name", IN_VIEWS)
 @pytest.mark.parametrize("condition", ["message.reward > 7", "message.label == 2"])
 def test_liars_vary_what_is_read(name: str, condition: str, monkeypatch) -> None:
@@ -332,6 +333,7 @@ def test_an_event_that_no_search_knows_leaves_no_holds(tmp_path: Path) -> None:
     assert (result["verdict"], "event Tick" in result["reason"]) == ("undetermined", True)
 
 
+@pytest.mark.each_value
 @pytest.mark.parametrize("engine", ["auto", "plain", "reduced"])
 @pytest.mark.parametrize("is_read", [False, True])
 def test_an_added_field_of_an_event_matters_once_it_is_read(is_read, engine, tmp_path) -> None:

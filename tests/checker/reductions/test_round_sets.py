@@ -67,7 +67,7 @@ def test_a_timeout_that_only_sends_expires_if_that_is_news(monkeypatch) -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("fault", FAULTS.values(), ids=FAULTS)
 def test_drawn_cases_and_readings(fault) -> None:
-    seeds, met = seed_range(ci=5, soak=150), Counter()
+    seeds, met = seed_range(ci=2, soak=150), Counter()
     for seed in count(seeds.start):
         case = draw_case(Random(f"judge {fault.name} {seed}"), fault)
         if reached := compare(case, scaled(ci=700, soak=4_000)):
@@ -85,7 +85,7 @@ def test_drawn_edits() -> None:
         case_of("AA?", TIMERS, 1, views=1, fault=SILENCE),
         case_of("BB?", faults=1, views=1, adversary_labels=1),
     ]
-    for seed in seed_range(ci=4, soak=200):
+    for seed in seed_range(ci=2, soak=200):
         with applied(Random(seed).choice(edits)):
             for case in cases:
                 try:

@@ -34,6 +34,7 @@ def composed(nodes: int, faults: int, pattern: str | None = None) -> Question:
 
 
 @pytest.mark.slow  # Runs a search.
+@pytest.mark.each_value
 @pytest.mark.parametrize("network", ["asynchronous", "rounds"])
 @pytest.mark.parametrize(
     ("nodes", "faults", "pattern", "broken"),

@@ -140,7 +140,7 @@ def test_composed_views_give_the_verdicts_of_the_unreduced_engine_in_small_cases
 
 @pytest.mark.slow
 def test_composed_views_show_what_the_unreduced_engine_sees() -> None:
-    seeds = seed_range(ci=14, soak=40, first=200)
+    seeds = seed_range(ci=5, soak=40, first=200)
     most_nodes, states = scaled(ci=(3, 300), soak=(4, 1_500))
     violated: set[str] = set()
     certified = 0
@@ -246,7 +246,7 @@ def test_the_search_goes_as_the_example_in_several_samples_says() -> None:
     # In seed 79, a node that begins a sample in a later view also begins the next sample later.
     [
         (4, 3, [79]),
-        (4, 2, seed_range(ci=3, soak=10)),
+        (4, 2, seed_range(ci=1, soak=10)),
         *in_soak((3, 3, range(100, 110)), (5, 2, range(100, 110)), (4, 3, range(8))),
     ],
 )

@@ -39,6 +39,7 @@ def search(question, instance, shared=None, *, merges=True):
     return [(part.states, part.transitions) for part in parts], findings
 
 
+@pytest.mark.each_value
 @pytest.mark.parametrize("seed", seed_range(ci=1, soak=6))
 @pytest.mark.parametrize("fault", [CRASH, *as_slow(SILENCE, NONE)], ids=lambda fault: fault.name)
 @pytest.mark.parametrize("profile", ["paper", *as_slow(*[*PROFILES][1:])])

@@ -139,6 +139,7 @@ def certified_as_json(folder: Path, scores, truth, capsys, *options: str) -> dic
 
 
 @pytest.mark.slow  # Computes certificates.
+@pytest.mark.each_value
 @pytest.mark.parametrize(("nodes", "faults"), [(4, 1), (3, 0), (6, 1), (7, 2)])
 @pytest.mark.parametrize("profile", ["hardened", "synchronous"])
 def test_counting_gives_what_the_core_does_with_all_evidence(

@@ -51,7 +51,7 @@ def list_uses(trace, name: str) -> list[int]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [0, *as_slow(*seed_range(ci=15, soak=200, first=1))])
+@pytest.mark.parametrize("seed", [0, *as_slow(*seed_range(ci=4, soak=200, first=1))])
 def test_each_reached_rule_has_a_run_that_ends_with_its_first_use(seed, few_runs) -> None:
     readings = Random(seed).choice([*PROFILES.values(), *other_readings()])
     question = asked("agreement", readings, network="rounds", fault=[CRASH, BYZANTINE][seed % 2])

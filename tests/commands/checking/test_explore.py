@@ -71,6 +71,7 @@ def test_a_choice_leads_to_the_step_that_its_text_describes(network: str, profil
 
 
 @pytest.mark.slow  # Plays many steps of the core.
+@pytest.mark.each_value
 @pytest.mark.parametrize("profile", ["paper", "hardened"])
 @pytest.mark.parametrize("predictions", ["?AAB", "?AAB,?ABA"])
 def test_every_honest_step_is_offered_and_no_forged_name(predictions: str, profile: str) -> None:

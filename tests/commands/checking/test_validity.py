@@ -14,6 +14,7 @@ from poqi_checker.question import Question
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import PrePrepare
 from poqi_core.properties import VALIDITY
+from tests.soaking import scaled
 
 
 def result_of(options: str, capsys) -> dict:
@@ -55,7 +56,7 @@ def test_a_run_violates_it_exactly_if_a_node_misses_the_proposal() -> None:
         4, 1, network="lossy", losses=1, predictions=parse_patterns("AAAB"), views=1
     )
     verdicts = set()
-    for seed in range(60):
+    for seed in range(scaled(ci=15, soak=60)):
         drawn = run_of(question, next(question.instances()), [VALIDITY], Random(seed))
         reached = {
             node

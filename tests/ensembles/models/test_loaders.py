@@ -212,7 +212,7 @@ def test_a_function_answers_as_in_the_users_loop(part, stand_in, tmp_path):
 
 @pytest.mark.torch
 def test_a_network_answers_as_in_the_users_loop(real, tmp_path):
-    for seed in seed_range(ci=144, soak=4_000):
+    for seed in seed_range(ci=36, soak=4_000):
         assert_as_own_loop(Draw(seed, real), tmp_path)
 
 

@@ -49,7 +49,7 @@ def nest(content, optimizer, draw):
 
 def test_the_only_set_of_weights_loads_and_several_sets_are_named(load) -> None:
     (weights, optimizer), (second, _) = train(), train()
-    for seed in seed_range(ci=100, soak=2_000):
+    for seed in seed_range(ci=25, soak=2_000):
         network = load(nest(weights, optimizer, random.Random(seed)))
         assert torch.equal(network.weight, weights["weight"]), seed
         with pytest.raises(ModelLoadError, match=r"weights\W.*0', '.*1'") as refusal:

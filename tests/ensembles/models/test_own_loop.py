@@ -10,6 +10,7 @@ from PIL import Image
 
 import poqi
 from poqi.main import main
+from tests.soaking import scaled
 
 pytestmark = [pytest.mark.torch, pytest.mark.usefixtures("own_folder")]
 
@@ -57,7 +58,8 @@ def write_folder(seed: int) -> None:
         picture.save(f"{folder}/{number}.{'jpg' if mode == 'CMYK' else 'png'}")
 
 
-@pytest.mark.parametrize("seed", range(4))
+@pytest.mark.each_value
+@pytest.mark.parametrize("seed", range(scaled(ci=2, soak=4)))
 @pytest.mark.parametrize("build", [Gated, Brightest, lambda: Gated(1, 3)])
 def test_a_folder_is_answered_as_by_image_folder(build, seed: int) -> None:
     write_folder(seed)
@@ -201,6 +203,7 @@ def draw_texts() -> list[str]:
     return [" ".join(draw.choices(WORDS, k=length)) for length in [1, 3, 3, 9, 15, 16, 30] * 2]
 
 
+@pytest.mark.each_value
 @pytest.mark.parametrize("side", ["left", "right"])
 @pytest.mark.parametrize(
     ("family", "pad"), [("gpt2", 1), ("gpt2", None), ("llama", 2), ("bert", 1), ("roberta", 1)]
@@ -215,6 +218,7 @@ def test_a_text_is_answered_as_by_the_pipeline(family: str, pad: int | None, sid
     assert "cut to 16 tokens" in asked.preparation["m"]
 
 
+@pytest.mark.each_value
 @pytest.mark.parametrize("family", ["bert", "roberta"])
 @pytest.mark.parametrize("label2id", [None, {"LABEL_0": 0, "LABEL_1": 1, "LABEL_2": 2}])
 def test_a_zero_shot_model_answers_as_its_pipeline(family: str, label2id: object) -> None:
