@@ -18,6 +18,9 @@ from poqi_runner.numpy_files import STAND_INS, UnpickledArray, arrays_of
 if TYPE_CHECKING:
     import torch
 
+_OLD_FORMAT = (0x1950A86A20F9469CFC6C).to_bytes(10, "little")
+"""The magic number at the head of a file of ``torch.save`` that is no archive."""
+
 
 def read_safetensors(path: Path) -> dict[str, AnyArray]:
     """Read a safetensors file, and return its tensors by name, in the order of the file.
@@ -82,6 +85,7 @@ def load_safely(path: Path, stand_ins: Mapping[str, object], *, mapped: bool = F
     called in its place.  With ``mapped``, only the numbers that are used are read.
 
     Raises:
+        DataError: the file has the old format, which today's torch refuses.
         ForeignObjectError: the file names other classes or functions; the message lists them.
         UnpicklingError: torch refuses the file for another reason.
     """
@@ -98,6 +102,12 @@ def load_safely(path: Path, stand_ins: Mapping[str, object], *, mapped: bool = F
                 raise MemoryError from error
             with suppress(Exception):
                 others = sorted(torch.serialization.get_unsafe_globals_in_checkpoint(path))
+    with path.open("rb") as file:
+        if _OLD_FORMAT in file.read(32):
+            raise DataError(
+                f"{path} has the format of torch before 1.6, which torch cannot load safely; if "
+                "you trust the file, load it with weights_only=False, and save it again"
+            )
     raise ForeignObjectError(listed(others)) if others else UnpicklingError
 
 

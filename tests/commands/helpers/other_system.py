@@ -62,6 +62,7 @@ def become(system: str) -> None:
         for name in names.split():
             if hasattr(place, name):
                 delattr(place, name)
+    os.process_cpu_count = os.cpu_count  # As Python defines it without sched_getaffinity.
     if system == "windows":
         sys.modules.update(dict.fromkeys(MODULES.split()))
         asyncio.SelectorEventLoop.add_signal_handler = no_signals

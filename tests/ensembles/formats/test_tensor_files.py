@@ -11,6 +11,7 @@ from zipfile import ZIP_DEFLATED, ZipFile
 import numpy as np
 import pytest
 
+from poqi_runner.errors import DataError
 from tests.ensembles.helpers.read_files import vote_on
 
 FILES = Path(__file__).parent / "pytorch"
@@ -46,10 +47,9 @@ def test_arrays_of_numpy_1_are_read(tmp_path: Path) -> None:
 
 
 @pytest.mark.torch
-def test_files_of_pytorch_before_1_6_are_read() -> None:
-    path = FILES / "before_1_6.pt"
-    assert tensor_in(path, "single") == tensor_in(path, "bfloat16") == ROWS.tolist()
-    assert tensor_in(path, "part") == ROWS[:, 1:].tolist()
+def test_the_format_of_pytorch_before_1_6_is_named() -> None:
+    with pytest.raises(DataError, match=r"before 1\.6.*save it again"):
+        tensor_in(FILES / "before_1_6.pt", "single")
 
 
 @pytest.mark.torch
@@ -60,9 +60,9 @@ def test_a_whole_network_is_refused_by_name() -> None:
         vote_on(FILES / "module.pt")
 
 
-@pytest.mark.parametrize("name", ["tensors.pt", "before_1_6.pt"])
 @pytest.mark.torch
-def test_a_damaged_file_is_named(name: str, tmp_path: Path) -> None:
+def test_a_damaged_file_is_named(tmp_path: Path) -> None:
+    name = "tensors.pt"
     data = (FILES / name).read_bytes()
     for length in (0, 50, len(data) // 2, len(data) - 20):
         (tmp_path / name).write_bytes(data[:length])

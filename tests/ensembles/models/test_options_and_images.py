@@ -217,7 +217,6 @@ def test_a_model_of_timm_gets_timm_s_own_transform(mode: str) -> None:
         np.testing.assert_allclose(scores_of(network, PHOTOS * np.uint16(257)), wanted, atol=1e-2)
 
 
-@pytest.mark.filterwarnings("ignore:.*torch.jit")
 def test_a_wrapper_changes_nothing_or_hides_the_steps() -> None:
     network = timm.create_model("test_resnet").eval()
     wanted = scores_of(network, PHOTOS)
@@ -230,7 +229,6 @@ def test_a_wrapper_changes_nothing_or_hides_the_steps() -> None:
     example = torch.zeros(1, 3, 40, 70)
     for hidden in (
         torch.nn.Sequential(torch.nn.Identity(), network),
-        torch.jit.trace(network, example),
         torch.export.export(deepcopy(network), (example,)).module(),
     ):
         with pytest.raises(ValueError, match="prepare="):
@@ -254,8 +252,7 @@ class Trap:
         return exec, ("open('sprung', 'w')",)
 
 
-@pytest.mark.parametrize("is_zip", [True, False])
-def test_usual_checkpoints_load_and_run_no_code(is_zip: bool) -> None:
+def test_usual_checkpoints_load_and_run_no_code() -> None:
     Path("mine.py").write_text("import torch\ndef build(): return torch.nn.Linear(3, 2)")
     network, rows = torch.nn.Linear(3, 2), np.eye(3, dtype=np.float32)
     checkpoint = {
@@ -266,11 +263,14 @@ def test_usual_checkpoints_load_and_run_no_code(is_zip: bool) -> None:
         "optimizer": torch.optim.Adam(network.parameters()).state_dict(),
         "student": network.state_dict(),
     }
-    torch.save(checkpoint, "a.pth.tar", _use_new_zipfile_serialization=is_zip)
+    torch.save(checkpoint, "a.pth.tar")
     wanted = network(torch.tensor(rows)).detach()
     np.testing.assert_allclose(scores_of("mine:build@a.pth.tar", rows), wanted, atol=1e-5)
+    torch.save(checkpoint, "a.pth.tar", _use_new_zipfile_serialization=False)
+    with pytest.raises(ValueError, match=r"before 1\.6"):
+        scores_of("mine:build@a.pth.tar", rows)
     checkpoint["args"].hidden = np.array([Trap()])
-    torch.save(checkpoint, "a.pth.tar", _use_new_zipfile_serialization=is_zip)
+    torch.save(checkpoint, "a.pth.tar")
     with pytest.raises(ValueError, match="could run code"):
         scores_of("mine:build@a.pth.tar", rows)
     assert not Path("sprung").exists()

@@ -5,6 +5,7 @@ import re
 import sys
 import warnings
 from pathlib import Path
+from zipfile import ZipFile
 
 import numpy as np
 import pytest
@@ -156,7 +157,6 @@ class Trap:
         return open, ("sprung", "w")
 
 
-@pytest.mark.filterwarnings("ignore:.*torch.jit")
 @pytest.mark.parametrize(
     ("model", "reason"),
     [
@@ -174,7 +174,8 @@ class Trap:
 def test_what_cannot_be_loaded_safely_and_wholly_is_refused(model: str, reason: str) -> None:
     torch.save({"weights": Trap()}, "trap.pt")
     torch.save(own_network().state_dict(), "own.pt")
-    torch.jit.trace(torch.nn.Linear(1, 1), torch.zeros(1)).save("script.pt")
+    with ZipFile("script.pt", "w") as script:  # Today's torch no longer writes TorchScript.
+        script.writestr("script/constants.pkl", "")
     with pytest.raises(ValueError, match=reason):
         poqi.ask([model], PICTURES, prepare={"scale": 255})
     assert not Path("sprung").exists()

@@ -12,7 +12,7 @@ from poqi_common.words import listed
 from poqi_ensembles.formats.torch import load_safely
 from poqi_ensembles.models.model import ModelLoadError
 from poqi_ensembles.models.names import NO_PROGRAMS
-from poqi_runner.errors import ForeignObjectError, naming_lack_of_memory
+from poqi_runner.errors import DataError, ForeignObjectError, naming_lack_of_memory
 
 if TYPE_CHECKING:
     import torch
@@ -147,6 +147,8 @@ def _load_safely(file: Path) -> object:
     stand_ins = dict.fromkeys(_BESIDE_WEIGHTS, _Skipped) | dict.fromkeys(_DICTS, _plain_dict)
     try:
         return load_safely(file, stand_ins)
+    except DataError as error:
+        raise ModelLoadError(str(error)) from None
     except ForeignObjectError as error:
         what = f"has {error}"
     except UnpicklingError:
