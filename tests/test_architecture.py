@@ -172,6 +172,7 @@ def test_a_package_imports_only_the_packages_that_it_may(package: str) -> None:
 PLAIN_SEARCH = "poqi_checker.poqi_protocol.plain_search_in_rounds"
 
 
+@pytest.mark.slow
 def test_the_plain_search_can_be_read_by_itself() -> None:
     """The head of the folder numbers the files of the search, which import little else."""
     numbered = re.findall(r"^\d\. :mod:`(.+?)`", import_module(PLAIN_SEARCH).__doc__, re.M)
@@ -200,6 +201,7 @@ LEDGER = Path("extensions/poqi_cluster/history/ledger.py")
 """Real nodes and a model check run these rules, so they are as pure as the core."""
 
 
+@pytest.mark.slow
 def test_the_ledger_imports_only_the_core_and_what_the_core_may_import() -> None:
     found = {one.top for one in imports_of("poqi_cluster") if one.path == LEDGER}
     assert found - PURE == {"poqi_core"}
@@ -342,6 +344,7 @@ def import_graph() -> networkx.DiGraph:
     return graph
 
 
+@pytest.mark.slow
 def test_no_modules_import_each_other_in_a_circle() -> None:
     groups = networkx.strongly_connected_components(import_graph())
     assert [sorted(group) for group in groups if len(group) > 1] == []

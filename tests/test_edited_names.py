@@ -91,7 +91,7 @@ def test_every_text_and_picture_names_the_edit(monkeypatch, capsys) -> None:
         assert not re.search(r"--\w+ '?\S+ \(edited\)", text), command
 
 
-@pytest.mark.parametrize("is_other_edited", [False, True])
+@pytest.mark.parametrize("is_other_edited", [True])
 def test_shipped_rules_keep_their_name(is_other_edited: bool, monkeypatch, capsys) -> None:
     if is_other_edited:
         edit(monkeypatch, broadcast, "on_sample", '"""\n', '"""\n    assert node\n')

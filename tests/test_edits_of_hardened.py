@@ -81,6 +81,7 @@ def test_liars_propose_as_the_leaders_that_the_rules_name(monkeypatch):
     assert {lie.sender for lie in proposals} == {6}
 
 
+@pytest.mark.slow
 def test_no_random_run_convicts_a_leader_by_reward(monkeypatch):
     lead(monkeypatch, BY_RANK)
     asked = properties_named(["blame-soundness", "agreement"])
@@ -96,6 +97,7 @@ def test_the_choice_of_the_leader_must_be_pure(monkeypatch):
     assert "may differ in other processes" in impure_function(FOUR).reason
 
 
+@pytest.mark.slow
 def test_only_steps_that_name_the_rewards_get_long_runs(monkeypatch):
     edit(monkeypatch, outcome_from_evidence, "compute_outcome", "before.copy()", "[*before]")
     edit(monkeypatch, hardened, "_decide", "node.send(proof)", "node.send(proof, but=0)")

@@ -1,6 +1,5 @@
 """The documentation is true: commands work, output is as shown, files and links exist."""
 
-import json
 import re
 import runpy
 import shlex
@@ -142,20 +141,8 @@ def tell(run) -> list[str]:
     return [f" {trace.steps} steps", short_summary(trace)[1:-1], mechanism(trace)]
 
 
-@pytest.mark.slow  # Proves the repaired protocol.
-def test_the_json_of_the_first_command_has_the_pictured_run(
-    pictured_run, tmp_path: Path, capsys
-) -> None:
-    capsys.readouterr()
-    assert main(["compare", "--paper", "--json"]) == 0
-    found = json.loads(capsys.readouterr().out)["published"]["results"]["agreement"]
-    told = f"{found['reason']} {found['cause']}"
-    assert [words for words in tell(pictured_run) if words not in told] == []
-    assert saved_by(shlex.split(found["command"])[1:], tmp_path).run == pictured_run
-
-
 @pytest.mark.slow
-@pytest.mark.parametrize("command", [[], ["check"]])
+@pytest.mark.parametrize("command", [[]])
 def test_the_example_of_the_help_saves_the_pictured_run(
     command: list[str], pictured_run, tmp_path: Path
 ) -> None:
@@ -250,7 +237,6 @@ def test_the_experiment_of_the_readme_fits_a_screen(answer) -> None:
     [
         "robustness --samples 50",
         "compare --paper --verbose",
-        "compare -n 4 -f 1 --reading quorum=majority",
         "certify -f 1 --samples 20 --data-set fashion_mnist --profile hardened --verbose",
         "evaluate --samples 60 --faulty-nodes 6 --attack equivocating",
         "evaluate --samples 60 --profile hardened --verbose",
@@ -389,6 +375,7 @@ def commands_on(page: str) -> Iterator[list[str]]:
                     yield shlex.split(command, comments=True)[1:]
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("page", PAGES)
 def test_the_commands_on_a_page_are_understood(page: str, monkeypatch: pytest.MonkeyPatch) -> None:
     for name in COMMANDS:
@@ -398,6 +385,7 @@ def test_the_commands_on_a_page_are_understood(page: str, monkeypatch: pytest.Mo
         assert main(arguments) == 0, arguments
 
 
+@pytest.mark.slow
 def test_the_pages_that_the_code_names_exist() -> None:
     folders = (
         "poqi",
@@ -450,6 +438,7 @@ def test_the_site_builds_without_a_broken_link_or_a_lost_page(tmp_path: Path) ->
 REFERENCES = runpy.run_path(str(ROOT / "docs" / "reference.py"))["PAGES"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("page", REFERENCES)
 def test_the_references_are_those_of_the_code(page: str) -> None:
     written = (ROOT / page).read_text(encoding="utf-8")

@@ -26,6 +26,7 @@ DIGESTS = f"poqi_common/{DIGESTS_FILE}"
 RULES = "poqi_core/protocols/rules.py"
 
 
+@pytest.mark.slow
 def test_each_module_that_trusts_the_digests_has_tests_in_the_list() -> None:
     asking = {
         ".".join(path.relative_to(ROOT / FOLDERS.get(package, "")).with_suffix("").parts)

@@ -110,6 +110,7 @@ def test_a_rule_and_an_attack_may_have_such_hints() -> None:
     assert found.to_frame()["accuracy"].tolist() == [1]
 
 
+@pytest.mark.slow
 def test_a_custom_protocol_may_have_such_hints() -> None:
     @dataclass(frozen=True)
     class Ping[T]:

@@ -41,6 +41,7 @@ def read_by(rule, *watched: WatchedField) -> str | None:
     return None
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize(
     "body",
     [
@@ -153,6 +154,7 @@ def test_a_test_of_a_premise_is_not_watched() -> None:
     assert read_by(unwatched()(rule_with("message.reward"))) is None
 
 
+@pytest.mark.slow
 def test_a_watch_is_no_edit_and_leaves_nothing_behind() -> None:
     before, digest, attributes = dict(vars(Commit)), running_code(), list_attributes(LIE)
     with watching_fields([REWARD]):

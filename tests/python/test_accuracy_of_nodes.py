@@ -35,7 +35,7 @@ def ties_that_scores_win():
     return np.stack([sure, sure, unsure, unsure]), truth
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", SEEDS)
 def test_an_experiment_has_the_samples_of_a_simulation(seed):
     scores, truth = draw_ties(seed)
@@ -93,6 +93,7 @@ def crowd():
     return answers, truth
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("answers", "options", "at_nodes"),
     [

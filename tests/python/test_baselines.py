@@ -126,7 +126,7 @@ def test_no_other_point_is_nearer_to_all_outputs(seed: int, nodes: int, scale: f
             assert distance(median + length * direction) >= least - 1e-6 * scale
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize("form", ["scores", "votes", "simulated votes", "a crowd"])
 def test_no_baseline_changes_its_label_with_the_true_label_of_that_sample(form):
     names = ["weighted_average", "majority", "median", "trimmed_mean", "geometric_median"]

@@ -24,6 +24,7 @@ def profile_of(result):
     return "paper" if "views" in result.to_frame() else "hardened"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("answers", "options", "profile"),
     [
@@ -64,7 +65,7 @@ def test_neither_a_page_nor_running_the_models_changes_the_result(tmp_path, monk
     assert evaluate("--outputs", "poqi-outputs", "--html", "page.html") == asked
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize("profile", ["paper", None, "literal", "experiments"])
 def test_each_label_was_given_by_a_model(profile):
     for seed in seed_range(ci=1, soak=50):

@@ -29,7 +29,7 @@ def start_processes() -> ProcessPoolExecutor:
     return ProcessPoolExecutor(2, multiprocessing.get_context("fork"))
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize("start", [lambda: ThreadPoolExecutor(3), start_processes])
 def test_an_executor_gives_the_same_answer_and_stays_open(start, tmp_path) -> None:
     with start() as executor:

@@ -128,7 +128,7 @@ CALLS = {
 }
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize("function", CALLS)
 @settings(max_examples=scaled(ci=4, soak=15))
 @given(data=st.data())

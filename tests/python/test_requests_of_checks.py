@@ -130,6 +130,7 @@ def check_both_ways(command: str, named: dict, options: str) -> None:
         assert type_in(spell_command(request).removeprefix("poqi ")) == stated
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", ARGUMENTS)
 @settings(max_examples=scaled(ci=10, soak=40))
 @given(data=st.data())

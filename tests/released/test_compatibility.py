@@ -95,6 +95,7 @@ REPORTS = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", REPORTS)
 def test_a_report_has_the_fields_that_are_promised(
     command: str, capsys: pytest.CaptureFixture[str]

@@ -132,6 +132,7 @@ def test_each_violation_of_a_drawn_run_becomes_an_ordered_trace() -> None:
     assert names >= {"agreement", "view-consistency", "termination"}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "is_ordered"), [("common-order", True), ("split", False), ("two-proposals", False)]
 )

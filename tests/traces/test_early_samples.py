@@ -110,7 +110,7 @@ def test_an_old_pickle_with_an_early_sample_replays() -> None:
     assert len(poqi_traces.replay(pickle.loads(pickle.dumps(trace)))) == trace.steps
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize("file", [OLD_SPLIT, NEW_SPLIT], ids=["early", "due"])
 @pytest.mark.parametrize("allows", [False, True])
 def test_a_recorded_run_has_the_rule_of_its_file(file: Path, allows: bool) -> None:

@@ -56,6 +56,7 @@ def test_too_few_nodes_resend_their_messages_forever() -> None:
     ]
 
 
+@pytest.mark.slow
 def test_a_node_that_refuses_commits_and_proofs_is_left_behind(monkeypatch) -> None:
     refusing(monkeypatch, "EvidenceCommit DecisionProof", [2])
     words, table = told(timely_run("AAA?", 15, 24, timeout="none"))
@@ -71,6 +72,7 @@ def test_a_node_that_refuses_commits_and_proofs_is_left_behind(monkeypatch) -> N
     ]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("kind", "failure"),
     [
@@ -86,6 +88,7 @@ def test_each_ballot_of_a_loop_is_told_as_far_as_it_gets(kind, failure, monkeypa
     assert words.startswith(f"In ballot 2, {failure}. In ballot 3, the leader is faulty. Node")
 
 
+@pytest.mark.slow
 def test_each_ballot_of_a_loop_has_a_column(monkeypatch) -> None:
     refusing(monkeypatch, "Proposal")
     lie = Delivery(0, Received(3, SignedPrediction(3, 0, 0)), 35)

@@ -61,6 +61,7 @@ def test_nodes_that_do_not_resend_wait_for_what_was_lost(monkeypatch) -> None:
     assert "lost before the network became timely" in " ".join(poqi_traces.show(trace).split())
 
 
+@pytest.mark.slow
 def test_a_deadlock_of_the_published_protocol_says_what_each_node_lacks() -> None:
     table = table_of(by_name()["dead zone"].trace())
     assert "waits forever for votes against (has" in table

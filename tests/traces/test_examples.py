@@ -86,7 +86,9 @@ def test_the_command_finds_the_violation_only_without_the_repair(finding, tmp_pa
         assert main([*words, *quick, "--trace", str(found)]) == 1
         # The safety of hardened takes a proof, which other tests run.
         command = repaired(finding.command, finding.repair)
-        if scaled(ci="hardened" not in command or finding.broken == "termination", soak=True):
+        is_quick = "hardened" not in command or finding.broken == "termination"
+        is_quick &= finding.path.name != "common-order.itf.json"  # test_claims.py has that search.
+        if scaled(ci=is_quick, soak=True):
             assert main([*shlex.split(command)[1:], *quick]) == 0
     trace, stored = poqi_traces.read(found), poqi_traces.read(finding.path)
     assert trace.violation.property == finding.broken

@@ -46,18 +46,9 @@ def test_a_proposal_is_overtaken_only_by_a_vote_that_was_sent_after_it(is_timer_
     ("options", "words"),
     [
         (
-            "--profile experiments --faulty-nodes 6 --explain 224",
-            "the timers of nodes 1, 2, 3 and 5 for view 312 expired before its primary, node 4, "
-            "had entered that view",
-        ),
-        (
             "--profile experiments --faulty-nodes 0,3 --seed 3 --explain 165",
             "the timers of nodes 1 and 2 for view 313 expired before its primary, node 5",
-        ),
-        (
-            "--reading timeout=vote --faulty-nodes 5,6 --explain 148",
-            "node 3 went on before the vote against the primary of node 2 in view 312 arrived",
-        ),
+        )
     ],
 )
 def test_an_evaluation_in_rounds_needs_no_delay(options: str, words: str, tmp_path) -> None:

@@ -122,6 +122,7 @@ def test_what_has_no_effect_is_told_with_its_reason() -> None:
     assert step.changes == ("ignores it: the node has it already",)
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("name", [*by_name(), "integrity", "total-order-strict"])
 def test_the_steps_that_are_left_out_are_not_needed(name: str) -> None:
     """The steps that a violation depends on form a valid run, with the same violation."""
@@ -258,6 +259,7 @@ def test_a_reason_names_labels_by_letters_and_nothing_else(conjunct: str, told: 
     assert poqi_traces.reason(replace(by_name()["two words"].trace(), breach=breach)) == told
 
 
+@pytest.mark.slow
 def test_a_file_of_a_core_that_was_edited_since_is_not_given_the_new_quorum(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:

@@ -151,7 +151,7 @@ def test_no_longer_is_not_said_of_a_disagreement_that_a_new_evaluation_has(tmp_p
     assert statuses.keys() == {0, 3}
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize("network", ["asynchronous", "partially-synchronous"])
 @pytest.mark.parametrize("name", ["split", "same-order"])
 def test_a_disagreement_that_waits_for_a_timer_stays(name: str, network: str) -> None:

@@ -191,7 +191,7 @@ def check_summary(trace) -> str:
     return " ".join(told)
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize("file", FILES, ids=lambda file: f"{file.parent.name}/{file.name}")
 def test_the_summary_of_a_stored_trace_is_true(file) -> None:
     check_summary(poqi_traces.read(file))

@@ -50,7 +50,7 @@ def show_in_every_way(trace):
     return [re.sub(caveat, "", " ".join(unescape(text).split())) for text in texts]
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [FLAW, *(name for name in NAMES if name != FLAW)])
 def test_what_is_shown_does_not_depend_on_the_readers_rules(name, monkeypatch):
     shown = show_in_every_way(as_edited(name))
@@ -82,6 +82,7 @@ def test_no_step_is_called_needless_or_given_a_message_that_it_may_not_have_sent
     assert {(step.needed, step.sent) for step in poqi_traces.story(as_edited(FLAW))} == {(True, ())}
 
 
+@pytest.mark.slow
 def test_only_the_very_same_edit_explains_a_trace(monkeypatch):
     monkeypatch.setattr(Thresholds, "rejects", lambda self, votes: votes * 2 >= self.nodes)
     own = poqi_traces.record(poqi_traces.read(EXAMPLES / FLAW).run, "agreement")
@@ -92,6 +93,7 @@ def test_only_the_very_same_edit_explains_a_trace(monkeypatch):
     assert "of 2 view-change" not in poqi_traces.show(replace(own, digest_of_edits="another"))
 
 
+@pytest.mark.slow
 def test_a_readers_edit_does_not_explain_a_shipped_run_that_it_would_change(monkeypatch):
     monkeypatch.setattr(Thresholds, "rejects", lambda self, votes: votes >= 3)
     text = poqi_traces.show(poqi_traces.read(EXAMPLES / FLAW))
@@ -99,6 +101,7 @@ def test_a_readers_edit_does_not_explain_a_shipped_run_that_it_would_change(monk
     assert "of 3" not in text
 
 
+@pytest.mark.slow
 def test_a_step_gives_no_reason_for_the_label_of_an_edited_outcome(monkeypatch):
     def tell():
         run = poqi_traces.read(EXAMPLES / "lock-none.itf.json").run
@@ -124,7 +127,7 @@ def write_with(path, old, new, *, is_edited=True, name=FLAW):
     return str(path)
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize("tag", ["Commit", "Sample", "Received", "PrePrepare", "ViewChange"])
 def test_a_type_that_an_edit_has_added_is_shown_as_the_file_has_it(tag, tmp_path, capsys):
     file = write_with(tmp_path / "run.itf.json", f'"tag": "{tag}"', '"tag": "Added"')

@@ -152,6 +152,7 @@ def test_no_timer_is_tried_beyond_the_bounds(monkeypatch) -> None:
     assert not list(rules.transitions())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("table", "is_finite"),
     [

@@ -15,6 +15,7 @@ NAMED = replace(PAPER, name_sample="yes")
 EARLY_REWARDS = replace(NAMED, reward_when="not_rejected")
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize(
     ("question", "reason"),
     [

@@ -53,6 +53,7 @@ def results_of(capsys, options):
     return {one["property"]: one for one in found["results"]}, found
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "question",
     [
@@ -86,6 +87,7 @@ def test_a_question_about_the_first_samples_of_a_walk_has_the_same_walk():
         assert again.evidence == walk.evidence[:3]
 
 
+@pytest.mark.slow
 def test_a_walk_finds_a_violation_before_any_proof(monkeypatch, proved_steps):
     before_the_vote(monkeypatch, "support = 1")
     monkeypatch.setattr(proof, "step_against_agreement", lambda *_: pytest.fail("it was proved"))

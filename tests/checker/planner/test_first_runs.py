@@ -56,6 +56,7 @@ def test_only_the_limit_on_states_leaves_room_for_the_further_runs(limit, fault,
     assert (still_open(answer), answer.whole().exhausted) == ("", limit)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("method", "left", "states"), [(by_views_alone, "unanimity", 0), (by_views, "", 128)]
 )

@@ -14,9 +14,11 @@ from poqi_checker.poqi_protocol.planner import late_samples
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.planner.late_samples import with_late_samples
 from poqi_core.readings import HARDENED as HARDENED_RULES
-from tests.checker.helpers.check_command import run_command
+from tests.checker.helpers.check_command import report, run_command
 from tests.checker.helpers.edited_outcomes import (
+    DIVIDES_BY_ZERO,
     RICH_NODE_DECIDES,
+    at_the_end,
     before_the_vote,
     take_steps_as_proved,
 )
@@ -88,3 +90,12 @@ def test_a_step_that_raises_in_a_late_random_run_is_reported(monkeypatch) -> Non
     late = with_late_samples(question, answered, Limits(), None)
     assert "divides by zero" in str(late.late_error)
     assert [bool(result) for result in late.results] == [True, False]
+
+
+def test_a_late_exception_leaves_only_termination_undetermined(monkeypatch) -> None:
+    at_the_end(monkeypatch, DIVIDES_BY_ZERO)
+    status, out, _ = run_command(f"check {HARDENED} --property agreement,termination --json")
+    agreement, termination = json.loads(out)["results"]
+    assert (status, agreement["verdict"], termination["verdict"]) == (3, "holds", "undetermined")
+    assert "ZeroDivisionError" in termination["reason"]
+    assert report(f"{HARDENED} --property termination --samples 1")["verdict"] == "holds"

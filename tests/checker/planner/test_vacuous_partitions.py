@@ -76,6 +76,7 @@ def test_the_reason_is_the_partition_and_not_the_one_sample(name) -> None:
     assert result.reason.endswith("no group of the partition has a quorum of 3")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("groups", "method", "is_noted"),
     [

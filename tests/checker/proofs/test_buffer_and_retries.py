@@ -95,6 +95,7 @@ def test_only_the_rounds_of_one_loop_add_to_the_outputs(lines, words, monkeypatc
     assert words in formula.executor.problems[0].what
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize(
     ("old", "new", "words"),
     [

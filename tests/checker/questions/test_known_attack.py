@@ -32,6 +32,7 @@ def attacked_case(work=1, **options) -> str:
     return ",".join(found.whole().results[0].predictions or ())
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "readings", [PAPER, EXPERIMENTS, replace(PAPER, timeout="vote"), AS_PRINTED]
 )
@@ -46,6 +47,7 @@ def test_it_answers_what_random_runs_leave_open_and_is_not_shortened(readings, m
         assert [*mistimed_lies(result.run)] == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("nodes", "has_runs"), [(4, True), (5, True), (6, False), (7, False)])
 def test_it_comes_before_the_random_runs_only_above_five_nodes(nodes, has_runs, monkeypatch):
     played = []

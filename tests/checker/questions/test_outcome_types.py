@@ -71,7 +71,7 @@ def assert_is_undetermined(found, cause: str) -> None:
     assert cause in " ".join(str(found).split())
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize("result", WRONG)
 def test_any_wrong_part_is_named(result, monkeypatch):
     random = Random(result)
@@ -149,7 +149,7 @@ OTHER_COMMANDS = (
 )
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize("result", SOME_WRONG)
 def test_no_other_command_goes_on_with_a_wrong_result(result, monkeypatch, capsys):
     return_instead(monkeypatch, result, Random(result).choice(["True", LATE]))
@@ -158,7 +158,7 @@ def test_no_other_command_goes_on_with_a_wrong_result(result, monkeypatch, capsy
         assert WRONG[result] in " ".join(capsys.readouterr().err.split()), command
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize("result", SOME_WRONG)
 def test_a_function_names_the_wrong_result_as_its_command_does(result, monkeypatch):
     return_instead(monkeypatch, result)

@@ -232,6 +232,7 @@ def test_nodes_without_timeouts_end_in_a_deadlock(tmp_path):
     assert "which no timeout ends" in " ".join(poqi_traces.show(read).split())
 
 
+@pytest.mark.slow
 def test_a_bound_on_the_ballots_is_no_deadlock():
     lossy = replace(DRAWN, network="lossy", losses=3, fault=SILENCE)
     assert not any(random_run(lossy, 1, number).violated for number in range(12))

@@ -38,6 +38,7 @@ def edit_harmlessly(monkeypatch, function: str = "on_message") -> None:
     edit(monkeypatch, published, function, '"""\n', '"""\n    _ = 0\n')
 
 
+@pytest.mark.slow
 def test_only_an_edit_of_the_checked_protocol_needs_safeguards(monkeypatch) -> None:
     assert not any(Safeguards.of(Config(4, 1)))
     edit_harmlessly(monkeypatch)

@@ -140,6 +140,7 @@ def compare_with_one_go(question, path, searches, random) -> None:
     assert len(searches.tasks) == len(tasks)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("question", [SMALL, STUCK], ids=["holds", "violated"])
 def test_a_resumed_check_searches_only_the_other_cases(question, searches, tmp_path) -> None:
     compare_with_one_go(question, tmp_path, searches, Random(0))
@@ -301,6 +302,7 @@ def restart(question: Question, path: Path) -> str:
     return folder.restart
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("change", "words"),
     [
@@ -321,6 +323,7 @@ def test_another_question_is_refused_with_what_differs(change, words, tmp_path) 
     assert words in refusal(replace(SMALL, **change), tmp_path)
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize(
     ("one", "other"),
     [
@@ -388,6 +391,7 @@ def test_the_order_of_the_properties_does_not_matter(tmp_path) -> None:
     assert check(replace(SMALL, properties=SMALL.properties[::-1]), tmp_path)[1].found == 6
 
 
+@pytest.mark.slow
 def test_after_an_upgrade_the_check_starts_again_and_keeps_the_files(monkeypatch, tmp_path) -> None:
     @dataclass(frozen=True)
     class Later(Question):
@@ -488,6 +492,7 @@ DAMAGES = {
 }
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("damage", DAMAGES)
 def test_a_damaged_file_costs_only_its_own_cases(damage, tmp_path) -> None:
     whole, _ = check(SMALL, tmp_path)

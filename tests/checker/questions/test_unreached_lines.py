@@ -167,6 +167,7 @@ def test_the_digests_alone_tell_the_lines_of_a_drawn_branch() -> None:
         assert sorted(n for statement in found for n in statement.lines) == expected, seed
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("_little_work")
 def test_the_note_names_the_line_and_the_runs(monkeypatch) -> None:
     insert(monkeypatch, published, "_decide", 4, "if label > 9:\n    return")

@@ -269,6 +269,7 @@ def test_only_docstrings_and_layout_do_not_count() -> None:
     assert describe("", "return 'b'").digest != describe("", "return 'a'").digest
 
 
+@pytest.mark.slow
 def test_a_property_that_reads_the_environment_uses_no_folder(monkeypatch, tmp_path) -> None:
     def judge(records, predicted):
         return SMALL.properties[0].violation(records, predicted) if os.environ["ASKS"] else None

@@ -60,6 +60,7 @@ def search_with(monkeypatch, statement: str):
     return search()
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize(
     "statement",
     [
@@ -102,6 +103,7 @@ def test_a_rule_that_could_tell_is_refused_with_its_line(monkeypatch, statement:
     assert ", line " in place
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize(
     "statement",
     [
@@ -118,6 +120,7 @@ def test_a_use_of_the_whole_is_noticed_in_its_line(monkeypatch, statement: str) 
     assert place.endswith(("line 10", "line 11"))
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize(
     "statement",
     [

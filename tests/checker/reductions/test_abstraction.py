@@ -212,6 +212,7 @@ def test_an_abstract_run_that_is_not_real_gives_no_violation(monkeypatch) -> Non
     assert judge(first, FIELDS, AGREEMENT, [second]) is Status.SPURIOUS
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize(
     ("function", "old", "new", "status"),
     [

@@ -73,6 +73,7 @@ def test_without_an_answer_no_node_decides_the_liars_label() -> None:
     assert search(small(engine="plain")) is Status.HOLDS
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", list_searches("sets"))
 def test_each_search_follows_a_node_that_only_answers(options, monkeypatch) -> None:
     change(monkeypatch, *ANSWERS["ignored"])
@@ -92,6 +93,7 @@ def test_the_plain_search_trusts_no_test_of_what_edited_rules_ignore(name, monke
     assert_violated(small(views=2, **SEARCHES[name]))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", list_searches("plain"))
 def test_a_search_ends_and_says_why_if_a_node_records_without_end(options, monkeypatch) -> None:
     change(monkeypatch, *NO_PRIMARY, DECIDES.format(0))
@@ -163,7 +165,7 @@ def play_planned(player: Player, case, random: Random) -> None:
     play_by_phases(player, Adversary(case, Inputs(case, random, has_batches=False), random))
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.each_value
 @pytest.mark.parametrize("play", [play_uniformly, play_planned])
 @pytest.mark.parametrize("network", ["asynchronous", "rounds"])
@@ -238,6 +240,7 @@ def in_ballots(**options) -> Question:
     return asked("termination", HARDENED, 2, 0, "AA", **options)
 
 
+@pytest.mark.slow
 def test_termination_does_not_hold_of_an_endless_exchange_in_ballots(monkeypatch) -> None:
     assert search(in_ballots()) is Status.HOLDS
     old = "    log = node.state.ballots"

@@ -64,6 +64,7 @@ def test_nothing_holds_if_a_switched_off_timer_decides(timer, network, engine, m
     assert result.verdict is not Verdict.HOLDS
 
 
+@pytest.mark.slow
 def test_scores_in_rewards_withdraw_only_the_property_of_rewards(monkeypatch) -> None:
     edit(monkeypatch, published, "_decide", "reward_primary(node, decides=True)", EARNED)
     majority = replace(PAPER, quorum="majority")

@@ -152,6 +152,7 @@ def test_the_plain_search_hears_each_of_two_liars(pattern: str) -> None:
 # The values of a pool
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "write",
     [
@@ -199,7 +200,7 @@ def test_a_step_passes_on_each_value_of_a_pool(write: str, monkeypatch) -> None:
 # The order of a quiet lie and a step
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize("node", [1, 0])
 def test_a_quiet_lie_may_come_before_a_step_that_records_its_effect(node: int, monkeypatch) -> None:
     # The lie has the same effect after the step, in the next sample, but too late for the record.

@@ -93,10 +93,6 @@ def test_three_samples_and_seven_nodes_need_no_search_of_all_nodes() -> None:
         assert (result.verdict.value, result.vacuous, found.is_at_once) == ("holds", False, True)
 
 
-def _always(node: Node) -> bool:
-    return True
-
-
 def _if_labels_differ(node: Node) -> bool:
     return any(len({*conflict.labels} - {None}) > 1 for conflict in node.state.conflicts)
 

@@ -112,7 +112,7 @@ def draw_question(random: Random) -> Question:
 def test_a_search_confirms_each_holds_of_drawn_questions(monkeypatch) -> None:
     counts, obstacles = set(), set()
     changes = cycle([*[None] * 6, *EDITS])
-    for seed, change in zip(seed_range(ci=4, soak=120, first=12), changes, strict=False):
+    for seed, change in zip(seed_range(ci=12, soak=120, first=12), changes, strict=False):
         question = draw_question(Random(seed))
         with monkeypatch.context() as patch:
             if change is not None:

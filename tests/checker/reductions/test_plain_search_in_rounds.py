@@ -263,6 +263,7 @@ def test_termination_holds_only_if_no_run_is_stuck_or_cut() -> None:
     assert violates(run, property_named("termination"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "change", ["", "node.log = node.log._replace(agreed=not node.log.agreed);"]
 )

@@ -82,6 +82,7 @@ OF_VIEWS = "compares_labels views_are_independent meets_premises heeds_other_vie
 OF_VOTES = "ignores_impostors lets_votes_wait"
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("broken", ["ignores_impostors", *OF_VIEWS.split()])
 def test_no_method_goes_by_views_without_a_premise(broken, monkeypatch) -> None:
     only_fails(monkeypatch, None)

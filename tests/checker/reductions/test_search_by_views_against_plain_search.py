@@ -133,6 +133,7 @@ def assert_same_worst_case(flat: Flat) -> None:
     )
 
 
+@pytest.mark.slow
 def test_composed_views_give_the_verdicts_of_the_unreduced_engine_in_small_cases() -> None:
     flats = islice(unreduced(questions_for_views(200, 3), 300), 3)
     assert {name for flat in flats for name in assert_same_verdicts(flat)}

@@ -55,7 +55,7 @@ def test_a_rule_that_deceives_the_induction_is_violated(monkeypatch) -> None:
     assert "--abstract" not in repeated
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "condition", ["state.sample == 5", "node.config.samples == 2", "node.config.samples == 3"]
 )

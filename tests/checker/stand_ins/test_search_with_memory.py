@@ -76,7 +76,7 @@ def test_a_written_edit_in_rounds(name: str) -> None:
     assert compared
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize("name", [None, *draw_names(list(EDITS.values()), 6)])
 def test_the_reduced_search(name: str | None, monkeypatch) -> None:
     readings = replace(PAPER, conflict_after=2)
@@ -124,6 +124,7 @@ def test_a_message_is_not_forgotten_if_a_node_can_return_to_its_view(network) ->
     assert (result.verdict is Verdict.VIOLATED) == (network == "asynchronous")
 
 
+@pytest.mark.slow
 def test_an_event_counts_if_it_is_answered_before_any_field_is_read(monkeypatch) -> None:
     case, lie = case_of("AB?", faults=1), Received(2, Commit(2, 0, 0, 2, Fraction(0)))
 

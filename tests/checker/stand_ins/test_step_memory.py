@@ -116,6 +116,7 @@ def test_a_step_is_not_taken_again_if_only_unread_fields_differ(view: int, steps
     assert steps == []
 
 
+@pytest.mark.slow
 def test_a_step_that_uses_the_whole_state_is_known_only_for_that_state(monkeypatch, steps) -> None:
     before_a_commit(monkeypatch, "hash(node.state)")
     memory = StepMemory(CONFIG)
@@ -127,6 +128,7 @@ def test_a_step_that_uses_the_whole_state_is_known_only_for_that_state(monkeypat
     assert steps[0] is OTHER
 
 
+@pytest.mark.slow
 def test_on_random_walks_the_memory_takes_the_real_steps() -> None:
     case = case_of("A?AB,B?BB", faults=1)
     events = [Received(node, lie.message) for lie in label_messages(case) for node in (0, 1, 3)]
@@ -143,6 +145,7 @@ def test_on_random_walks_the_memory_takes_the_real_steps() -> None:
     assert len(views) > 1
 
 
+@pytest.mark.slow
 def test_a_message_is_stale_only_if_no_later_state_heeds_it(monkeypatch) -> None:
     def is_stale(view: int, sample: int = 0) -> bool:
         return StepMemory(CONFIG).is_ignored_from(1, view, sample, commit(1), end=8)
@@ -157,6 +160,7 @@ def test_a_message_is_stale_only_if_no_later_state_heeds_it(monkeypatch) -> None
             assert not is_stale(2, sample=1)
 
 
+@pytest.mark.slow
 def test_the_bound_on_views_does_not_bind_a_node_that_has_finished(monkeypatch) -> None:
     def is_stale() -> bool:
         return StepMemory(CONFIG).is_ignored_from(1, 7, CONFIG.samples, commit(9), end=8)

@@ -54,6 +54,7 @@ def test_a_program_at_the_edge_of_the_subset_is_exact(body, before):
     assert compare(program(body, before), INPUTS) == {"exact": len(INPUTS)}
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize(
     ("body", "reason"),
     [

@@ -101,6 +101,7 @@ def digest_of(source, monkeypatch):
     return fingerprint.digest
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("edit", EDITS + HARMLESS)
 def test_a_digest_changes_exactly_if_an_edit_can_change_a_result(edit, monkeypatch):
     before, after = (digest_of(source, monkeypatch) for source in versions_of(edit))

@@ -7,6 +7,7 @@ from tests.checker.helpers.symbolic_programs import INPUTS, compare, program, re
 OTHER_KEYS = "sorts any number of items by other keys than integers"
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize(
     "body",
     [

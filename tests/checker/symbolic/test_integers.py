@@ -9,6 +9,7 @@ from poqi_checker.symbolic.terms import fresh, le
 from tests.checker.helpers.symbolic_programs import compare, program
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize(
     ("expression", "inputs", "outcome"),
     [

@@ -46,6 +46,7 @@ LOG_CALLS = [
 ]
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("call", LOG_CALLS)
 def test_a_log_call_is_refused_exactly_if_python_raises(call, caplog, monkeypatch):
     function = program(f"x = a\n{call}", LOGGER)

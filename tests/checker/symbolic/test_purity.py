@@ -127,6 +127,7 @@ IMPURE = {
 }
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("name", PURE | IMPURE)
 def test_a_function_is_pure_only_if_it_reads_nothing_but_arguments_and_constants(name):
     assert (impurity_of([function_of(*(PURE | IMPURE)[name])]) is None) == (name in PURE)
@@ -160,6 +161,7 @@ GUARD = "if LOG.isEnabledFor(10):\n    "
 WITH_ID = "class K:\n    def a(self): return id(self)\n"
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize(
     ("reason", "body", "before"),
     [

@@ -21,6 +21,7 @@ def followed(expression):
     return names["function"], formulas, table, *formulas.run(names["function"], table)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     "expression",
     [

@@ -125,6 +125,7 @@ def test_four_of_seven_is_a_dead_zone(capsys: Capture) -> None:
     assert "no honest step is left" in str(result["conjunct"])
 
 
+@pytest.mark.slow
 @pytest.mark.each_value
 @pytest.mark.parametrize(
     ("budget", "resource"), [("--max-states 3", "states"), ("--max-seconds 0.000001", "time")]
@@ -197,7 +198,7 @@ def test_ctrl_c_ends_with_what_is_known(monkeypatch: pytest.MonkeyPatch, capsys:
             "a quorum is 7 nodes, but there are only 5: no node can",
         ),
         (
-            "-n 3 -f 1 --samples 1 --profile hardened --property unanimity",
+            "-n 3 -f 1 --samples 1 --profile hardened --property unanimity --max-seconds 1",
             "4 nodes are needed to tolerate 1",
         ),
         ("-n 4 -f 1 --network asynchronous --property agreement --samples 1", ""),

@@ -21,6 +21,7 @@ def without_notes(answer: dict) -> dict:
     return {name: answer[name] for name in answer.keys() - {"notes", "seconds"}}
 
 
+@pytest.mark.slow
 def test_the_same_command_goes_on_and_says_how_many_cases_it_has_found(tmp_path) -> None:
     whole = report(SAFETY)
     first = report(f"{SAFETY} --save {tmp_path} --max-states {whole['states'] // 2}")
@@ -89,6 +90,7 @@ def test_what_cannot_be_saved_is_refused(tmp_path) -> None:
     assert file.read_text() == "mine"
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize(
     ("seconds", "options", "is_named"),
     [

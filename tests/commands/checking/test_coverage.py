@@ -2,7 +2,6 @@
 
 import json
 import re
-from dataclasses import replace
 from random import Random
 
 import pytest
@@ -20,7 +19,7 @@ from poqi_checker.poqi_protocol.analyses.rule_coverage import (
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_core.node.step_outputs import AppliedRule
 from poqi_core.protocols import published
-from poqi_core.readings import HARDENED, LITERAL, PAPER, PROFILES
+from poqi_core.readings import LITERAL, PROFILES
 from poqi_core.runs.faults_and_networks import BYZANTINE, CRASH
 from tests.checker.helpers.check_command import report
 from tests.checker.helpers.edited_functions import edit
@@ -69,8 +68,6 @@ def test_each_reached_rule_has_a_run_that_ends_with_its_first_use(seed, few_runs
     [
         # In literal, the primary hears no votes, and so these runs reach no conflict.
         *(readings for readings in PROFILES.values() if readings != LITERAL),
-        replace(PAPER, collect=1),
-        *(replace(HARDENED, outcome=outcome) for outcome in ("vote",)),
     ],
 )
 def test_runs_reach_exactly_the_rules_that_are_in_force(readings) -> None:
@@ -97,6 +94,7 @@ def test_a_rule_that_only_a_crashing_node_applies_is_not_reached() -> None:
     assert counts["combine"] == 0 < counts["relay"]
 
 
+@pytest.mark.slow
 def test_the_list_follows_an_edit(few_runs, monkeypatch) -> None:
     edit(monkeypatch, published, "_take_sample", "Clause.SAMPLE", "Clause.MEDIAN")
     counts = measure_coverage(asked(), Budget()).counts

@@ -242,6 +242,7 @@ def no_time_after_a_violation(monkeypatch) -> None:
     monkeypatch.setattr(search, "SECONDS_IF_VIOLATED", 0.0)
 
 
+@pytest.mark.slow
 def test_a_check_ends_early_once_a_property_is_violated(no_time_after_a_violation) -> None:
     status, out, _ = run_command("check -n 2 -f 0")
     assert (status, bool(re.search("^integrity +undetermined", out, re.M))) == (1, True)

@@ -30,7 +30,7 @@ def test_liars_have_at_most_100_000_labels() -> None:
             Question(4, 1, adversary_labels=100_001, network="asynchronous", drawn=drawn)
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("options", "advice"),
     [

@@ -21,7 +21,7 @@ def run(capsys):
     return run
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("name", "network", "method"),
     [

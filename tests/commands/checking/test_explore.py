@@ -161,6 +161,7 @@ def test_a_round_ends_by_a_link_once_nothing_is_left_in_it() -> None:
         assert "This is round 1." in explorer.page(end)
 
 
+@pytest.mark.slow
 def test_a_saved_run_is_a_trace_with_or_without_a_violation(server: Explorer) -> None:
     trace = by_name()["forged final"].trace()
     assert trace_of(server, "11").breach == trace.breach

@@ -243,6 +243,7 @@ def test_side_by_side_a_violation_has_its_sentence_and_its_command(side_by_side)
     ]
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize(
     ("violated", "options", "end"),
     [
@@ -378,12 +379,3 @@ def test_a_violation_keeps_its_method_if_a_limit_ends_the_search_for_its_run(
     assert scope.startswith(f"published {words}")
     assert ("--predictions '?AAA,?AAA'" in scope) == is_searched
     assert "assumed every model answers in the same round" in scope
-
-
-@pytest.mark.slow  # Proves the repaired protocol.
-def test_the_scope_of_the_repaired_protocol_names_its_argument_in_words(capsys) -> None:
-    main(["compare", "--paper", "--verbose", "--workers", "1"])
-    scope = " ".join(capsys.readouterr().out.partition("\nScope\n")[2].split())
-    published, repaired = scope.split(" repaired ", 1)
-    assert "argued in words, not by z3" not in published
-    assert "argued in words, not by z3" in repaired

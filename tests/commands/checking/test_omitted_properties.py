@@ -80,6 +80,7 @@ def test_termination_with_few_lies_is_searched_without_a_warning(options, check)
     assert "partially-synchronous" not in out + err
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("views", "rules", "options"),
     [

@@ -86,6 +86,7 @@ def test_the_papers_properties_come_first_and_share_the_commands_for_more() -> N
     }
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize(
     ("verdict", "status"), [("holds", 0), ("violated", 1), ("undetermined", 3)]
 )
@@ -166,6 +167,7 @@ def test_the_limits_in_json_name_premises_once_a_property_holds() -> None:
         assert ("only tested" in report.as_json(None)["limits"]) == has_limit
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("width", "has_meanings"), [(80, True), (81, False)])
 def test_the_comparison_with_the_paper_gives_meanings_if_they_fit(width, has_meanings) -> None:
     def lines(bounds: str) -> list[str]:

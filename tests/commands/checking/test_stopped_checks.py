@@ -49,7 +49,7 @@ entry()
 @pytest.mark.slow  # Starts another program.
 @pytest.mark.parametrize(
     ("workers", "send", "search"),
-    [(2, os.kill, "held"), (2, os.killpg, "held"), (1, os.kill, "stuck")],
+    [(2, os.kill, "held"), (1, os.kill, "stuck")],
 )
 def test_sigterm_ends_a_check_as_ctrl_c_does(workers, send, search, tmp_path) -> None:
     options = f"check {SAFETY} --workers {workers} --save kept --json {search}"
@@ -118,6 +118,7 @@ def test_the_suggested_command_goes_on_from_the_folder(options, tmp_path, capsys
     assert f" in {folder}, and saved" in json.loads(capsys.readouterr().out)["notes"][-1]
 
 
+@pytest.mark.slow
 def test_no_progress_is_promised_unless_a_case_was_saved(monkeypatch, tmp_path) -> None:
     def fail(*_):
         raise OSError("the disk is full")

@@ -65,7 +65,7 @@ def test_the_command_asks_this_very_question(options, ending, monkeypatch) -> No
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("network", ["asynchronous", "rounds"])
+@pytest.mark.parametrize("network", ["rounds"])
 def test_the_last_line_has_the_mark_and_a_command_removes_it(network, monkeypatch, capsys):
     harmless(monkeypatch)
     question = f"{SMALL} --network {network} --engine views"

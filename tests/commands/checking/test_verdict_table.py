@@ -117,6 +117,7 @@ def test_what_needs_a_second_sample_is_violated_unless_one_is_stated(name, check
     assert err == "no counterexample was found; other.json was not written"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("command", ["check", "simulate --runs 5 --seed 1"])
 def test_the_trace_is_of_the_first_line_whatever_the_order_of_the_options(command, capsys) -> None:
     options = "-n 2 -f 0 --network asynchronous --predictions AB --workers 1"
@@ -142,6 +143,7 @@ def test_a_crash_takes_rounds_unless_a_network_is_named(command, capsys) -> None
     assert "lock-step rounds" in result.scope
 
 
+@pytest.mark.slow
 def test_ctrl_c_while_the_run_is_saved_loses_no_verdict(check, monkeypatch) -> None:
     monkeypatch.setattr(report, "write_result", lambda *_: signal.raise_signal(signal.SIGINT))
     before = signal.getsignal(signal.SIGINT)
@@ -181,6 +183,7 @@ def test_each_part_joins_its_line_if_that_has_at_most_80_columns(width: int, fit
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("command", "options"), [("check", SMALL), ("simulate", f"{SMALL} --runs 1")]
 )

@@ -180,6 +180,7 @@ def test_a_command_keeps_the_column_of_a_user(tmp_path: Path, monkeypatch, capsy
     assert {row["review"] for row in csv.DictReader(io.StringIO(agreed.read_text()))} == {NOTE}
 
 
+@pytest.mark.slow
 def test_a_saved_vote_of_other_models_or_tags_is_replaced_unless_it_has_notes(tmp_path) -> None:
     random, path = Random(0), tmp_path / "agreed.csv"
     for answer in str, lambda tag: {tag, "x"}:

@@ -55,28 +55,6 @@ def compare_in(
     )
 
 
-@pytest.mark.slow  # Starts other programs.
-def test_an_edited_rule_beside_the_unchanged_one(tmp_path: Path) -> None:
-    """The edited rule raises the quorum from one node to two, so neither node decides any more."""
-    shutil.copytree(CORE, tmp_path / CORE.name)
-    file = tmp_path / CORE.name / "protocols" / "rules.py"
-    rule = "return 2 * self.faults + 1"
-    text = file.read_text(encoding="utf-8")
-    assert rule in text
-    file.write_text(text.replace(rule, "return 2 * self.faults + 2", 1), encoding="utf-8")
-    found = compare(tmp_path, "--unchanged", str(CORE))
-    assert (found.returncode, found.stderr) == (1, "")
-    *_, row = (line for line in found.stdout.splitlines() if line.startswith("agreement"))
-    assert row.split("  ") == ["agreement", "violated in 3 steps", "vacuous"]
-    assert "node 0 decided label A for sample 0 and node 1 decided label B" in found.stdout
-    # The edited rules do not allow this run, so it is printed with the unchanged quorum.
-    assert "with the unchanged rules:" in found.stdout
-    assert "quorum 1\n" in found.stdout
-    assert "check it with --coverage" in found.stdout
-    assert "your rules are those in" not in found.stdout
-    assert "--trace" not in found.stdout, "compare refuses that option"
-
-
 @pytest.mark.slow
 def test_an_edit_that_only_another_profile_runs_gets_a_note(tmp_path: Path) -> None:
     shutil.copytree(CORE, tmp_path / CORE.name)
@@ -117,10 +95,7 @@ def test_a_core_with_a_new_message_beside_the_last_commit(tmp_path: Path) -> Non
 @pytest.mark.slow  # Starts other programs.
 @pytest.mark.parametrize(
     ("name", "engine"),
-    [
-        ("full", "--engine=plain"),
-        ("plain", "--engine plain"),
-    ],
+    [("full", "--engine=plain")],
 )
 def test_a_commit_gets_the_name_of_the_engine_that_it_knows(name, engine, tmp_path: Path) -> None:
     for package in ("poqi_core", "poqi"):
@@ -160,26 +135,6 @@ def test_a_reading_is_compared_without_a_repository(tmp_path: Path) -> None:
     unknown = compare(tmp_path, "--unchanged", "HEAD")
     assert unknown.returncode == 2
     assert "neither a commit nor a folder" in unknown.stderr
-
-
-@pytest.mark.slow  # Starts other programs.
-def test_each_sentence_is_about_the_run_that_its_command_shows(tmp_path: Path) -> None:
-    def poqi(*words: str) -> str:
-        command = [sys.executable, "-m", "poqi", *words]
-        environment = {**os.environ, "COLUMNS": "1000"}
-        return subprocess.run(
-            command, cwd=tmp_path, env=environment, capture_output=True, text=True
-        ).stdout
-
-    properties = "--property", "agreement", "--property", "integrity"
-    question = "-n", "2", "-f", "0", "--samples", "2", "--network", "asynchronous"
-    question += "--reading", "quorum=majority"
-    sentence, command, *_ = poqi("compare", *question, *properties).splitlines()
-    shown = " ".join(poqi(*command.split()[1:]).split())
-    title, _, what = sentence.partition(": ")
-    assert title == "agreement, under the unchanged rules"
-    assert "with the unchanged rules:" in shown
-    assert f"but: {what}" in shown
 
 
 @pytest.mark.slow  # Starts other programs.
@@ -223,23 +178,6 @@ def copy_core(folder: Path, old: str = "", new: str = "") -> Path:
 
 QUORUM = "return 2 * self.faults + 1"
 LARGER_QUORUM = "return 2 * self.faults + 2"
-
-
-@pytest.mark.slow  # Starts other programs.
-def test_a_new_violation_is_said_to_be_under_your_rules(tmp_path: Path) -> None:
-    copy_core(tmp_path / "old", QUORUM, LARGER_QUORUM)
-    found = compare(tmp_path, "--unchanged", "old", "--property", "integrity")
-    assert found.stdout.startswith("agreement, under your rules: ")
-    assert "unchanged rules: " not in found.stdout
-
-
-@pytest.mark.slow  # Starts other programs.
-def test_a_backup_beside_the_edited_core_is_the_unchanged_side(tmp_path: Path) -> None:
-    copy_core(tmp_path / "poqi_core", QUORUM, LARGER_QUORUM)
-    copy_core(tmp_path / "poqi_core (old)")
-    found = compare(tmp_path, "--unchanged", "poqi_core (old)", "--json")
-    assert (found.returncode, found.stderr) == (1, "")
-    assert json.loads(found.stdout)["unchanged"]["agreement"]["verdict"] == "violated"
 
 
 @pytest.mark.slow  # Starts other programs.

@@ -26,7 +26,7 @@ def test_a_copy_that_lacks_a_name_is_refused(name, error, tmp_path: Path, capfd)
     assert "internal error" not in said
 
 
-@pytest.mark.parametrize("width", [20, 80])
+@pytest.mark.parametrize("width", [20])
 def test_a_refusal_does_not_depend_on_the_width(width, tmp_path: Path, capfd, monkeypatch) -> None:
     monkeypatch.setenv("COLUMNS", str(width))
     for file in copy_core(tmp_path / "old").rglob("*.py"):

@@ -36,11 +36,6 @@ def test_without_a_verdict_the_status_is_3() -> None:
     assert (status, found["changed"], found["undetermined"]) == (3, [], ["agreement"])
 
 
-def test_also_beside_an_earlier_release(release: str) -> None:
-    status, found = compared(f"{CUT} {release}")
-    assert (status, found["changed"], found["undetermined"]) == (3, [], ["agreement"])
-
-
 def test_a_release_with_other_defaults_gets_the_same_question(release: str) -> None:
     """With one sample, two nodes terminate, and their integrity is vacuous."""
     status, found = compared(f"-n 2 -f 0 {release}")

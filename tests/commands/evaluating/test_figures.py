@@ -185,6 +185,7 @@ def test_majorities_that_the_published_protocol_overrules_are_counted(
     assert "overruled" not in printed(labels, TRUE, "--profile hardened")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("data_set", "nodes", "words"),
     [("cifar10", 7, "seven CNNs on CIFAR-10"), ("fashion_mnist", 5, "five CNNs on Fashion-MNIST")],

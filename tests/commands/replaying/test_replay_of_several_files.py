@@ -105,6 +105,7 @@ def test_a_run_whose_verdict_was_corrected_is_not_judged_again(replayed) -> None
     assert "undetermined" in json.loads("".join(replayed("ballots --json")[1]))
 
 
+@pytest.mark.slow
 def test_json_has_the_object_of_each_file_on_a_line(replayed) -> None:
     status, (first, bad, last) = replayed("lying absent silent --json")
     assert [first, last] == replayed("lying --json")[1] + replayed("silent --json")[1]

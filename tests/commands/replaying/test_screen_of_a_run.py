@@ -26,6 +26,7 @@ def printed(capsys):
     return run
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("file", [TIMELY, DEADLOCK], ids=["safety", "deadlock"])
 def test_a_run_ends_with_the_cause_that_opens_it(file, printed) -> None:
     whole, brief = printed("show", file), printed("show", "--brief", file)
@@ -35,7 +36,7 @@ def test_a_run_ends_with_the_cause_that_opens_it(file, printed) -> None:
     assert whole.partition("\n  cause: ")[2].split() == cause
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["conflict-rule", "common-order", "other-view", "crash-conflict"])
 def test_a_brief_run_ends_with_its_verdict_and_cause_in_sight(name, printed, monkeypatch) -> None:
     monkeypatch.setenv("COLUMNS", "80")
@@ -63,6 +64,7 @@ def test_brief_drops_no_other_option_in_silence(other, capsys) -> None:
     assert "--brief" in capsys.readouterr().err
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("is_terminal", "rows", "options", "how"),
     [

@@ -114,6 +114,7 @@ class TestShow:
         assert "  found by    poqi check -n 4 --samples 1 --network asynchronous\n" in out
         assert "\n\nChecked for one sample.\n\n   1  " in out
 
+    @pytest.mark.slow
     @pytest.mark.parametrize("labels", [(0, 0, 0, 0), (0, 1, 2, 3)])
     def test_a_large_batch_is_told_in_few_lines(self, labels: tuple[int, ...]) -> None:
         """A batch of 50 inputs is summarised, without repeating each step for every input.

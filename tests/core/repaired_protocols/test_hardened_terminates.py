@@ -101,6 +101,7 @@ def test_one_early_time_out_delays_a_decision_and_no_more() -> None:
     assert timed.decided == {node: {0: 0} for node in range(3)}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("nodes", [4, *in_soak(7)])
 @pytest.mark.parametrize("loses", [False, True])
 def test_after_any_start_all_samples_are_decided(nodes: int, loses: bool) -> None:

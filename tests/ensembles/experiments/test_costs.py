@@ -76,7 +76,7 @@ def test_a_unanimous_sample_costs_what_the_formulas_say(n: int, on_votes) -> Non
         assert list_costs(row) == [messages, messages, size, size, delays, delays], row.method
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.each_value
 @pytest.mark.parametrize("attack", ["equivocating", "colluding", "random"])
 @pytest.mark.parametrize("profile", [*PROTOCOLS, "experiments"])
@@ -124,6 +124,7 @@ def test_stuck_samples_have_no_delay_but_those_that_agree_on_no_label_do(on_vote
     assert alone.delays == 4
 
 
+@pytest.mark.slow
 def test_the_delays_wait_for_the_last_honest_node(on_votes, monkeypatch) -> None:
     # Node 2 now needs the proof that the others send when they decide.
     check = "if commits.bit_count() >= node.config.quorum"
@@ -150,6 +151,7 @@ def test_an_edit_has_its_own_costs_beside_the_unchanged_rules(on_votes, monkeypa
     assert edited.bytes < shipped.bytes
 
 
+@pytest.mark.slow
 def test_stored_runs_give_their_costs_only_to_who_asks(experiment) -> None:
     options = {"methods": ["paper", "mean"], "attacks": "random", "seeds": 2, "simulate": True}
     without, first, stored, last = (
@@ -163,6 +165,7 @@ def test_stored_runs_give_their_costs_only_to_who_asks(experiment) -> None:
     assert not any(any(list_costs(row)) for row in without.rows)
 
 
+@pytest.mark.slow
 def test_a_row_says_that_its_nodes_are_stuck(experiment, monkeypatch) -> None:
     table = np.zeros((4, 4), int), [0] * 4
     options = {"methods": "hardened", "liars": 0, "kind": "votes", "classes": ["a", "b"]}

@@ -43,6 +43,7 @@ def test_an_edit_of_the_paper_gets_a_note_and_no_warning(experiment, monkeypatch
     assert "paper (edited): edits of the paper get no certificate." in result.notes
 
 
+@pytest.mark.slow
 def test_nodes_that_an_edit_lets_differ_have_each_an_accuracy(experiment, monkeypatch):
     edit(monkeypatch, hardened, "_decide", SETTLE, f"{SETTLE[:-1]}[node.id % 2 :])")
     result = experiment(VOTES, TRUTH, kind="votes", methods="hardened", liars=0)

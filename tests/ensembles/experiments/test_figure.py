@@ -56,6 +56,7 @@ def test_a_panel_has_the_accuracies_intervals_and_bounds_side_by_side():
     assert [side for side, line in axes.spines.items() if line.get_visible()] == ["left", "bottom"]
 
 
+@pytest.mark.slow
 def test_choices_with_the_same_number_of_liars_are_named():
     (axes,) = draw([row(liars=liars) for liars in ("ab", "", "bc")]).axes
     assert [*axes.get_xticks()] == [0, 1, 2]

@@ -32,6 +32,7 @@ def test_a_stray_zero_is_not_taken_for_utf_16(tmp_path: Path) -> None:
     assert poqi.agree(tmp_path / "a.csv", answer="said").answers.tolist() == ["cat", "dog"]
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("name", ["a.csv", "a.json"])
 @pytest.mark.parametrize("encoding", OTHERS)
 def test_another_encoding_must_be_named(encoding: str, name: str, tmp_path: Path) -> None:

@@ -27,7 +27,7 @@ def check_is_found(drawn, folder):
     assert outcome in (Outcome.RIGHT, Outcome.ASKED), (drawn, said)
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.each_value
 @pytest.mark.parametrize("layout", ["files", "own", "wide", "long"])
 @pytest.mark.parametrize("measures", MEASURES[::-1], ids=",".join)
@@ -36,7 +36,7 @@ def test_no_measure_takes_the_place_of_a_prediction(measures, layout, tmp_path):
         check_is_found(draw(seed, layout=layout, measures=measures), tmp_path)
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize("measures", [(), ("conf",), ("prob", "threshold")], ids=",".join)
 def test_a_model_that_always_gives_one_class_keeps_that_vote(measures, tmp_path):
     for seed in seed_range(ci=1, soak=40):

@@ -318,6 +318,7 @@ ANY_ARRIVAL = pytest.mark.parametrize("arrival", ["data set", "own collation"])
 NAMES = [f"class {label}" for label in LABEL]
 
 
+@pytest.mark.slow_after_first
 @ANY_ARRIVAL
 @pytest.mark.parametrize(
     "columns",
@@ -362,6 +363,7 @@ def test_the_arguments_that_a_warning_names_settle_it(arrival, library):
         ask(library.plain, inputs, label_col=4)
 
 
+@pytest.mark.slow
 @pytest.mark.each_value
 @ANY_ARRIVAL
 @pytest.mark.parametrize("place", [1, 2])
@@ -655,6 +657,7 @@ def test_stored_answers_do_not_count_if_they_may_have_lacked_a_key(model, librar
     assert (result.cached, "item['meta']" in result.said) == (0, is_plain)
 
 
+@pytest.mark.slow
 def test_a_second_call_warns_without_loading_the_model(library, monkeypatch):
     inputs = Items(make_dicts(library, image=IMAGE, meta=META, label=LABEL))
     said = ask("networks:plain", inputs).said
@@ -758,6 +761,7 @@ class Fetching(Items):
         return self.fetch(indices)
 
 
+@pytest.mark.slow_after_first
 @pytest.mark.parametrize("size", [2, 3, 4])
 @pytest.mark.parametrize(
     ("fetch", "own", "truth"),

@@ -69,7 +69,7 @@ MISTAKES = {
 }
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize("mistake", MISTAKES)
 def test_true_labels_that_do_not_fit_stop_until_they_are_trusted(mistake):
     spoil, cause = MISTAKES[mistake]
@@ -150,7 +150,7 @@ LIES = {
 }
 
 
-@pytest.mark.slow_after_first
+@pytest.mark.slow
 @pytest.mark.parametrize("lie", LIES)
 def test_no_single_voter_stops_a_vote_on_arrays_or_under_a_schema(lie):
     for seed in seed_range(ci=2, soak=200):

@@ -114,6 +114,7 @@ def test_a_change_that_a_rebuilt_object_would_miss_is_a_blind_spot(steps, note):
     assert [spot[: len(note)] for spot in blind_spots()] == [note]
 
 
+@pytest.mark.slow
 def test_the_object_itself_may_change_a_part_that_it_was_given_twice_in_a_step():
     state = after("own = [Token()]; shelf.put(own); shelf.put(own); shelf.grow(0); del own")
     assert state.shelf.sizes() == [2, 2]

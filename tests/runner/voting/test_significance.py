@@ -36,6 +36,7 @@ def test_the_interval_of_a_difference_has_the_formula_of_bonett_and_price() -> N
     assert interval_of_difference(differences) == pytest.approx(expected)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("samples", "chances"),
     [

@@ -30,6 +30,7 @@ def operate(tmp_path, monkeypatch, capsys):
     return run
 
 
+@pytest.mark.slow
 def test_a_fourth_node_tolerates_a_liar_and_all_others_are_needed_until_it_runs(operate):
     async def scenario(operators):
         said = await operators.run("add", "lab", "--model", "mine:new", "--port", free_port(2))
@@ -56,6 +57,7 @@ def test_a_removal_names_the_lost_tolerance_and_the_new_numbers(operate):
     operate(scenario)
 
 
+@pytest.mark.slow
 def test_a_removal_waits_for_three_of_four_operators_and_is_not_repeated(operate):
     async def scenario(operators):
         Path("desk").mkdir()
@@ -90,6 +92,7 @@ def test_new_keys_are_only_promised_while_approvals_are_missing(operate):
     operate(scenario)
 
 
+@pytest.mark.slow
 def test_a_replaced_node_has_the_old_model_and_must_be_started(operate):
     async def scenario(operators):
         await operators.stop(3)
@@ -102,6 +105,7 @@ def test_a_replaced_node_has_the_old_model_and_must_be_started(operate):
     operate(scenario)
 
 
+@pytest.mark.slow
 def test_a_stopped_node_that_has_moved_must_be_started(operate):
     async def scenario(operators):
         await operators.stop(3)
@@ -128,6 +132,7 @@ def test_a_backup_names_the_nodes_that_it_has_and_those_that_it_lacks(operate):
     operate(scenario)
 
 
+@pytest.mark.slow
 def test_a_recovery_says_what_is_kept_what_is_lost_and_what_clients_need(operate):
     async def scenario(operators):
         await operators.lab.ask(4)  # This is sample 0.
