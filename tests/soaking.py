@@ -6,7 +6,7 @@ Every test runs in every CI, with fixed seeds and its smallest case that can fai
     for seed in seed_range(ci=40, soak=1_000): ...
 
     @pytest.mark.parametrize("nodes", scaled(ci=[4], soak=[4, 7, 10]))
-    @pytest.mark.parametrize("protocol", ["paper", *in_soak("hardened", "synchronous")])
+    @pytest.mark.parametrize("faults", [1, *in_soak(2, 3)])
 """
 
 import os

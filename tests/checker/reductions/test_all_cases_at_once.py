@@ -99,6 +99,7 @@ def test_single_views_settle_agreement_only_if_quorums_meet() -> None:
             "node.emit(Decided(state.sample, node.label or 0, state.view, DecisionRule.EXPERTS))",
         ),
         ("_count_commit", ">= node.config.quorum", ">= node.config.quorum - 2 * (node.id == 2)"),
+        ("_count_commit", ">= node.config.quorum", ">= node.config.quorum - 2 * node.state.view"),
     ],
     ids=["a conflict decides the own label", "one node is hasty", "later views are hasty"],
 )

@@ -98,6 +98,7 @@ def test_each_engine_finds_a_violation_that_needs_own_votes(engine: str) -> None
 @pytest.mark.parametrize(
     ("function", "old", "new"),
     [
+        ("_count_commit", "if has_quorum and", "if has_quorum and sender == node.id and"),
         ("_count_commit", "if has_quorum and", "if has_quorum and sender != node.id and"),
         ("on_view_change", "not node.log.objected", "(node.state.view or not node.log.objected)"),
         ("_vote_against_primary", "None if hears", "(node.id if view > 1 else None) if hears"),

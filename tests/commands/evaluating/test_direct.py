@@ -30,6 +30,7 @@ def votes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> pd.DataFrame:
     [
         (None, None),
         ("learned", "learned"),
+        (",".join(map(str, range(50))), range(50)),
         (",".join(f"voter{voter}={voter}" for voter in reversed(range(50))), range(50)),
     ],
     ids=["none", "learned", "in order", "by name"],
