@@ -107,7 +107,7 @@ case "$*" in *"$FAILING"*) echo "FAILED tests/test_a.py::test_it"; exit 1;; esac
 
 
 @pytest.mark.slow  # Starts other programs.
-@pytest.mark.parametrize("failing", ["nothing", "-n 1 tests/extensions", "--ignore"])
+@pytest.mark.parametrize("failing", ["nothing", "-n 1 tests/extensions/cluster", "--ignore"])
 def test_ci_runs_all_stages_and_fails_at_the_end(failing: str, tmp_path: Path) -> None:
     """Stand-ins take the place of Python and of all that the script would install."""
     shutil.copytree(ROOT / ".ci", tmp_path / ".ci")
@@ -122,10 +122,10 @@ def test_ci_runs_all_stages_and_fails_at_the_end(failing: str, tmp_path: Path) -
     variables = os.environ | {"PATH": f"{programs}:{os.environ['PATH']}", "FAILING": failing}
     command = ["bash", ".ci/run", "readme", "extensions", "slow"]
     ran = subprocess.run(command, cwd=tmp_path, env=variables, capture_output=True, text=True)
-    assert len((tmp_path / "calls").read_text().splitlines()) == 2
+    assert len((tmp_path / "calls").read_text().splitlines()) == 3
     assert ran.returncode == ran.stderr.count("FAILED tests/test_a.py") == (failing != "nothing")
     shares = re.findall(r"^ +(\d+) s +(\d+)%  (\w+)$", ran.stdout, re.M)
-    assert shares == [("6", "75", "core"), ("2", "25", "extensions")]
+    assert shares == [("9", "75", "core"), ("3", "25", "extensions")]
 
 
 def test_the_workflow_has_a_job_for_each_stage() -> None:

@@ -64,7 +64,7 @@ def list_figures(result):
 @pytest.mark.slow
 def test_the_outputs_of_a_crashed_node_change_nothing_else():
     met = set()
-    for seed in seed_range(ci=4, soak=300):
+    for seed in seed_range(ci=15, soak=300):
         random = np.random.default_rng(seed)
         nodes, profile = int(random.integers(4, 6)), PROFILES[seed % 5]
         form = ("scores", "votes", "votes for many classes")[seed % 3]

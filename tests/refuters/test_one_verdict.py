@@ -18,7 +18,7 @@ from tests.checker.helpers.edited_outcomes import (
     before_the_vote,
     take_steps_as_proved,
 )
-from tests.soaking import seed_range
+from tests.soaking import in_soak, seed_range
 
 STATUSES = {"holds": 0, "violated": 1, "undetermined": 3}
 ROW = re.compile(r"^([a-z-]+)  +(holds|vacuous|violated|undetermined|not checked)\b", re.M)
@@ -107,7 +107,7 @@ def test_drawn_questions_about_the_shipped_rules() -> None:
 @pytest.mark.slow  # Checks edited rules.
 def test_drawn_questions_about_an_edited_vote(monkeypatch) -> None:
     edit(monkeypatch, published, "on_preprepare", "agrees = ", "agrees = True or ")
-    seeds = seed_range(ci=2, soak=40)
+    seeds = seed_range(ci=4, soak=40)
     drawn = (draw_arguments(Random(seed), OF_AN_EDITED_VOTE) for seed in seeds)
     assert len({*map(assert_has_one_answer, drawn)}) > 1
 
@@ -117,11 +117,12 @@ def test_drawn_questions_about_an_edited_vote(monkeypatch) -> None:
     ("apply", "lines"),
     [
         pytest.param(before_the_vote, RICH_NODE_DECIDES, id="late violation"),
+        *in_soak(pytest.param(at_the_end, DIVIDES_BY_ZERO, id="late exception")),
     ],
 )
 def test_drawn_questions_about_an_edited_outcome(apply, lines, monkeypatch) -> None:
     take_steps_as_proved(monkeypatch)
     apply(monkeypatch, lines)
-    seeds = seed_range(ci=1, soak=40)
+    seeds = seed_range(ci=2, soak=40)
     drawn = (draw_arguments(Random(seed), OF_AN_EDITED_OUTCOME) for seed in seeds)
     assert len({*map(assert_has_one_answer, drawn)}) > 1

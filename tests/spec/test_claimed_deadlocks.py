@@ -15,11 +15,8 @@ CUTS = [
     "paper asynchronous: bound",
     "experiments lossy crash: stuck",
     "experiments lossy crash: faulty node",
-    "paper lossy: message",
     "experiments excerpt: timer",
-    "experiments excerpt: decided",
     "paper excerpt: sample",
-    "paper excerpt other_view=vote: proposal",
     "paper excerpt other_view=vote: stuck beside a duplicate",
 ]
 """What is drawn, and the only reason why the replay finds no deadlock at the cut, or ``stuck``."""

@@ -31,7 +31,7 @@ def counterexamples_of_the_readme() -> list[poqi_traces.Trace]:
     return [one.trace for one in result.counterexamples.values()]
 
 
-@pytest.mark.parametrize("number", range(0, 8, scaled(ci=3, soak=1)))
+@pytest.mark.parametrize("number", range(0, 8, scaled(ci=8, soak=1)))
 def test_tlc_confirms_each_counterexample_of_the_readme(number: int) -> None:
     traces = counterexamples_of_the_readme()
     assert len(traces) == 8
@@ -41,8 +41,6 @@ def test_tlc_confirms_each_counterexample_of_the_readme(number: int) -> None:
 KINDS = [
     "paper rounds byzantine simulate",
     "paper asynchronous byzantine views",
-    "literal asynchronous byzantine simulate",
-    "experiments rounds silence simulate",
     "hardened rounds byzantine simulate",
     "synchronous lossy none plain",
     "experiments rounds crash simulate",

@@ -41,7 +41,7 @@ def draw_table(random: Random, events: list[str]) -> str:
 )
 def test_drawn_tables_reach_the_records_of_single_states(fault, pattern, lies) -> None:
     met = Counter()
-    for seed in seed_range(ci=14, soak=5_000):
+    for seed in seed_range(ci=40, soak=5_000):
         random = Random(seed)
         events = [one for one in ("sample", *"ab", "short", "long", *lies) if random.random() < 0.8]
         tables = draw_table(random, events), draw_table(random, events)

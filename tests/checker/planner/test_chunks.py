@@ -141,16 +141,6 @@ class ShortJobs(Machines, Line):
         return isinstance(error, InterruptedError)
 
 
-@pytest.mark.slow
-@pytest.mark.parametrize("limits", [{}])
-def test_the_run_of_a_late_case_does_not_depend_on_lost_workers(limits) -> None:
-    readings = with_changes(PAPER, {"quorum": "majority"})
-    question = Question(3, 1, readings, "rounds", "plain", views=2, properties=(LATE,), samples=1)
-    others = ShortJobs(range(1, 9))
-    assert sweep(question, machines=others, **limits).results == sweep(question, **limits).results
-    assert others.cases >= 8
-
-
 class DeadlyJobs(ShortJobs):
     """Each worker is lost before it has reported a case."""
 

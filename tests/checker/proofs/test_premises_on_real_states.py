@@ -113,7 +113,7 @@ class Premises:
 )
 def test_random_runs_meet_the_premises(question) -> None:
     seen = Counter()
-    for seed in seed_range(ci=4, soak=200):
+    for seed in seed_range(ci=12, soak=200):
         random = Random(seed)
         run = run_of(question, draw_instance(question, random), [], random).run
         premises = Premises(run.honest)

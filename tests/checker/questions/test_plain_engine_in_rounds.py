@@ -203,7 +203,7 @@ CONDITIONS = "True", "node.is_primary", "node.state.view == 1", "node.log.object
 
 def test_it_refutes_no_holds_of_drawn_edits() -> None:
     confirmed = Counter()
-    for random in map(Random, seed_range(ci=1, soak=40)):
+    for random in map(Random, seed_range(ci=2, soak=40)):
         function, old, new = random.choice(EDITS)
         with pytest.MonkeyPatch.context() as patch:
             edit(patch, published, function, old, new.format(random.choice(CONDITIONS)))

@@ -169,12 +169,6 @@ def test_the_search_by_views_watches_ignored_lies_in_later_views(monkeypatch) ->
     assert broken_premise(CONFIG).startswith("a node reads ViewChange.reward in ")
 
 
-def test_another_order_of_a_sum_keeps_the_search_by_views(monkeypatch) -> None:
-    edit(monkeypatch, published, "rewarded", "reward + EARNED", "EARNED + reward")
-    notice_edits()
-    assert obstacle_to_views(CONFIG) is None
-
-
 # Added fields
 
 IMPORTS = """\

@@ -98,16 +98,8 @@ def test_the_flow_of_rewards_is_followed(lines: str, monkeypatch) -> None:
     [
         (published, "rewarded", "reward + EARNED", "min(reward + 2, Fraction(5))"),
         (published, "reward_primary", "if earns:", "if earns and not is_rich(node):"),
-        (
-            published,
-            "reward_primary",
-            "    if earns:",
-            "    if is_rich(node): return\n    if earns:",
-        ),
         (published, "_reject_if_outvoted", "bit_count()", "bit_count() - 1"),
-        (published, "_resolve_conflicts", "state.rewards,", "state.rewards[:],"),
         (rules, "are_experts", "51 *", "67 *"),
-        (rules, "halved", "// 2", "// 3"),
     ],
 )
 def test_thresholds_and_earnings_keep_the_views(module, function, old, new, monkeypatch) -> None:

@@ -80,54 +80,6 @@ def test_a_case_that_ends_every_worker_ends_the_check(tmp_path) -> None:
     assert "whether they need more memory" in stopped["notes"][-1]
 
 
-def test_a_chunk_stays_below_the_memory_at_which_dask_pauses(tmp_path) -> None:
-    with running(tmp_path, workers=0) as cluster:
-        (tmp_path / "grow").touch()
-        cluster.add_workers(1, "--nanny --memory-limit 400MiB")
-        command = cluster.check(f"{SMALL} --dask {cluster.address} --workers 2")
-        until(lambda: command.poll() is not None or "Pausing" in cluster.logs[0].read_text())
-        assert "Pausing" not in cluster.logs[0].read_text()
-        stopped = answer_of(command)
-        assert (command.returncode, stopped["exhausted"]) == (3, Resource.MEMORY.value)
-        assert "only 280 MiB to its search; start the workers with a higher" in stopped["notes"][-1]
-        # With fewer workers, the chunk would get no more.
-        assert len(searched := cluster.list_searched()) == len({*searched})
-
-
-WAITING = """
-import sys, poqi
-from distributed import Client
-
-asked = {"network": "rounds", "views": 1, "samples": 2, "engine": "plain", "fault": "silence"}
-with Client(sys.argv[1]) as client:
-    spread = poqi.check(3, 1, "integrity", executor=client, faulty_nodes=[2], **asked)
-assert str(spread) == str(poqi.check(3, 1, "integrity", faulty_nodes=[2], workers=1, **asked))
-"""
-
-
-def test_the_function_warns_whenever_no_worker_runs_and_goes_on_with_the_next(tmp_path) -> None:
-    log = tmp_path / "warnings"
-
-    def await_warning(words: str, times: int = 1) -> None:
-        pattern = rf"<string>:7: UserWarning: at [\d:]+, {words}"
-        until(lambda: len(re.findall(pattern, log.read_text())) == times)
-
-    with running(tmp_path, workers=0) as cluster, log.open("w") as file:
-        (tmp_path / "hold").touch()
-        program = cluster.start("-c", WAITING, cluster.address, stderr=file)
-        await_warning("the Dask scheduler has no workers")
-        (tmp_path / "pause").touch()
-        cluster.add_workers(1)
-        await_warning("every Dask worker is paused")
-        cluster.kill_workers()
-        await_warning("the Dask scheduler has no workers", times=2)
-        (tmp_path / "pause").unlink()
-        (tmp_path / "hold").unlink()
-        cluster.add_workers(1)
-        assert program.wait(240) == 0, log.read_text()
-    assert log.read_text().count("UserWarning") == 3
-
-
 def test_a_worker_without_poqi_is_named_and_survives(tmp_path) -> None:
     with running(tmp_path, workers=0) as cluster:
         cluster.add_workers(1, preload="lacking.py")

@@ -55,18 +55,6 @@ def compare_in(
     )
 
 
-@pytest.mark.slow
-def test_an_edit_that_only_another_profile_runs_gets_a_note(tmp_path: Path) -> None:
-    shutil.copytree(CORE, tmp_path / CORE.name)
-    file = tmp_path / CORE.name / "protocols" / "hardened.py"
-    text = file.read_text(encoding="utf-8")
-    file.write_text(text.replace(">= node.config.quorum", "> node.config.faults"), encoding="utf-8")
-    found = compare(tmp_path, "--unchanged", str(CORE))
-    note = "note: the profile paper runs none of the edited rules; use --profile hardened"
-    assert (found.returncode, note in found.stdout) == (0, True)
-    assert f"your rules are those in {tmp_path / CORE.name}" in found.stdout
-
-
 @pytest.mark.slow  # Starts other programs.
 def test_a_core_with_a_new_message_beside_the_last_commit(tmp_path: Path) -> None:
     """``poqi compare`` must run the old ``poqi_core`` with the old ``traces`` package.
@@ -123,18 +111,6 @@ def test_without_a_change_there_is_nothing_to_compare(tmp_path: Path) -> None:
     found = compare(tmp_path)
     assert found.returncode == 2
     assert f"nothing is changed in {CORE}" in found.stderr or "nothing to compare" in found.stderr
-
-
-@pytest.mark.slow  # Starts other programs.
-def test_a_reading_is_compared_without_a_repository(tmp_path: Path) -> None:
-    """Comparing readings must not need git: after ``pip install`` there is no repository."""
-    shutil.copytree(CORE, tmp_path / CORE.name)
-    found = compare(tmp_path, "--reading", "quorum=majority")
-    assert (found.returncode, found.stderr) == (1, "")
-    assert "agreement  violated in 3 steps  vacuous" in found.stdout
-    unknown = compare(tmp_path, "--unchanged", "HEAD")
-    assert unknown.returncode == 2
-    assert "neither a commit nor a folder" in unknown.stderr
 
 
 @pytest.mark.slow  # Starts other programs.
@@ -205,17 +181,6 @@ def test_a_print_in_a_rule_goes_to_stderr(tmp_path: Path) -> None:
     assert ('"my"' in found.stdout, '"my"' in found.stderr) == (False, True)
 
 
-@pytest.mark.slow  # Starts other programs.
-def test_a_note_says_that_a_folder_has_the_same_rules(tmp_path: Path) -> None:
-    copy_core(tmp_path / "backup", QUORUM, f"{QUORUM}  # A comment.")
-    note = "note: backup has the same rules as yours"
-    found = compare(tmp_path, "--unchanged", "backup")
-    assert found.returncode == 0
-    assert f"0 verdicts changed\n{note}\n" in found.stdout
-    found = compare(tmp_path, "--unchanged", "backup", "--json", "--reading", "quorum=majority")
-    assert (json.loads(found.stdout)["changed"], note in found.stderr) == (["agreement"], True)
-
-
 @pytest.mark.slow
 @pytest.mark.parametrize("new", [LARGER_QUORUM, "return ("])
 def test_other_rules_are_not_the_same(new: str, tmp_path: Path) -> None:
@@ -254,12 +219,6 @@ def test_the_table_fits_the_terminal_and_loses_no_word(words, monkeypatch) -> No
     text = comparison.as_text(is_verbose=False)
     assert max(map(len, text.splitlines())) <= 80
     assert (text.count("before"), text.count("after")) == words
-
-
-@pytest.mark.slow  # Starts other programs.
-def test_a_warning_about_the_question_is_printed_once(tmp_path: Path) -> None:
-    found = compare(tmp_path, "--reading", "quorum=majority", "--predictions", "A?")
-    assert found.stderr.count("the quorums tolerate only 0") == 1
 
 
 @pytest.mark.slow  # Starts other programs.

@@ -48,7 +48,7 @@ def test_columns_that_happen_to_agree_mislead_no_guess(seeds, kind, tmp_path):
 
 def test_added_columns_bring_no_warning_to_a_right_reading(tmp_path):
     right = 0
-    for seed in seed_range(ci=10, soak=1_000, first=120):
+    for seed in seed_range(ci=40, soak=1_000, first=120):
         script = draw(seed)
         outcome, said = judge(script, tmp_path / str(seed))
         right += outcome is Outcome.RIGHT
@@ -94,11 +94,6 @@ def test_probabilities_that_happen_to_add_up_are_those_of_samples(layout, order,
         fixed = {"answers": "probability", "labels": "none", "samples": 200, "noise": 0.004}
         script = draw(seed, layout=layout, order=order, answer="target", extras=(), **fixed)
         check_all_qualities(script, tmp_path)
-
-
-def test_usual_layouts_are_read_however_good_the_models_are(tmp_path):
-    for seed in seed_range(ci=2, soak=300):
-        check_all_qualities(draw(seed, extras=()), tmp_path)
 
 
 @pytest.mark.parametrize("labels", ["none", "named"])

@@ -134,7 +134,7 @@ def test_a_plain_join_by_the_stated_match_gives_the_figures_and_each_advice_work
 @pytest.mark.slow
 def test_the_key_gives_that_join_or_a_refusal_if_there_is_none():
     seen = Counter()
-    for seed in seed_range(ci=8, soak=2_000):
+    for seed in seed_range(ci=32, soak=2_000):
         layout = draw_layout(seed, Path(str(seed)))
         for value in filter(None, ["position", layout.true_key]):
             by = "position" if value == "position" else "column"

@@ -326,7 +326,7 @@ def draw_clients(seed: int) -> tuple[list[Process], dict, int]:
 @pytest.mark.parametrize("way", ["plain", "fast", "dropping", "by splitting"])
 def test_what_holds_by_default_holds_with_more_room(way: str) -> None:
     met = Counter()
-    for seed in seed_range(ci=6, soak=600):
+    for seed in seed_range(ci=24, soak=600):
         processes, settings, messages = draw_clients(seed)
         roomy = Protocol(processes, **settings, capacity=messages).check("plain")
         shares = replace(eager_shares(way, seed), afterwards=0)

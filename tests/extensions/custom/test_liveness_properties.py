@@ -101,7 +101,7 @@ def test_violated_liveness_properties_are_those_of_a_simple_search(
     monkeypatch.setattr(level_work, "_STATES_BEFORE_LIVENESS", 0)
     monkeypatch.setattr(machine_code, "are_ready", lambda **kind: True)
 
-    for seed in seed_range(ci=15, soak=1_000):
+    for seed in seed_range(ci=60, soak=1_000):
         random = Random(seed)
         system = RandomSystem(random)
         observer = ForgetfulObserver("last", ())

@@ -160,10 +160,9 @@ def compared(protocol: Protocol) -> Iterator[str]:
                 yield f"{kind} with logs" if any("as a log" in it for it in found.notes) else kind
 
 
-@pytest.mark.slow
 def test_what_is_proved_holds_in_the_plain_search(tmp_path: Path) -> None:
     proved = Counter[str]()
-    for seed in seed_range(ci=1, soak=8):
+    for seed in seed_range(ci=2, soak=8):
         print("seed", seed)
         proved.update(compared(loaded(random_source(seed), tmp_path / f"protocol_{seed}.py")))
     print(proved)
