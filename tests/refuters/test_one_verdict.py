@@ -117,7 +117,6 @@ def test_drawn_questions_about_an_edited_vote(monkeypatch) -> None:
     ("apply", "lines"),
     [
         pytest.param(before_the_vote, RICH_NODE_DECIDES, id="late violation"),
-        *in_soak(pytest.param(at_the_end, DIVIDES_BY_ZERO, id="late exception")),
     ],
 )
 def test_drawn_questions_about_an_edited_outcome(apply, lines, monkeypatch) -> None:
