@@ -18,7 +18,7 @@ from tests.checker.helpers.edited_outcomes import (
     before_the_vote,
     take_steps_as_proved,
 )
-from tests.soaking import in_soak, seed_range
+from tests.soaking import seed_range
 
 STATUSES = {"holds": 0, "violated": 1, "undetermined": 3}
 ROW = re.compile(r"^([a-z-]+)  +(holds|vacuous|violated|undetermined|not checked)\b", re.M)

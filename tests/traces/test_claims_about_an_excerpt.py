@@ -69,7 +69,7 @@ def test_a_recorded_conflict_is_not_said_to_stay_undecided_in_other_runs(said) -
 @pytest.mark.slow
 def test_what_is_said_of_an_honest_node_is_true_of_its_evaluation(tmp_path: Path) -> None:
     claims = 0
-    for seed in seed_range(ci=3, soak=300):
+    for seed in seed_range(ci=8, soak=300):
         draw = random.Random(seed)
         votes = "".join(draw.sample(draw.choice(("aab", "aaaabb", "aaaabc")) * 2, 3 + seed % 2 * 3))
         rules = draw.choice(("paper", "paper", "experiments", "paper --reading timeout=vote"))

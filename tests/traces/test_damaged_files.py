@@ -89,7 +89,7 @@ def test_mutated_files(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> No
         *(["blame"], ["trace", "shrink", "-o", drawn], ["trace", "replay"]),
     )
     statuses = dict.fromkeys((0, 1, 2), 0)
-    for seed in seed_range(ci=84, soak=2_000):
+    for seed in seed_range(ci=250, soak=2_000):
         chance = random.Random(seed)
         text = chance.choices(texts, [6, 10, 8, 1])[0]
         kind = chance.random()

@@ -81,7 +81,7 @@ def lies_of(run: Run, deliveries) -> Counter:
 @pytest.mark.slow
 def test_after_no_longer_every_honest_node_has_finished() -> None:
     seen = set()
-    for fate in filter(None, map(draw_fate, seed_range(ci=20, soak=3_000))):
+    for fate in filter(None, map(draw_fate, seed_range(ci=60, soak=3_000))):
         run = fate.run
         if fate.departure is not None:
             taken = tuple(step.delivery for step in fate.departure.steps)
@@ -96,7 +96,7 @@ def test_after_no_longer_every_honest_node_has_finished() -> None:
 @pytest.mark.slow
 def test_after_still_a_check_of_the_case_does_not_hold() -> None:
     verdicts = Counter()
-    for fate in filter(None, map(draw_fate, seed_range(ci=10, soak=500))):
+    for fate in filter(None, map(draw_fate, seed_range(ci=30, soak=500))):
         if fate.again is not None:
             run = fate.again.run
             result = poqi.check(

@@ -60,7 +60,7 @@ def draw_traces(own_vote: str, network: str, fault: str, seeds: Iterable[int]) -
 )
 def test_a_drawn_run_is_saved_shrunk_and_told(network: str, fault: str, tmp_path) -> None:
     own_messages, path = 0, tmp_path / "run.itf.json"
-    for trace in draw_traces("returned", network, fault, seed_range(ci=4, soak=100)):
+    for trace in draw_traces("returned", network, fault, seed_range(ci=10, soak=100)):
         path.write_text(poqi_traces.write(trace), encoding="utf-8")
         assert poqi_traces.read(path).run == trace.run
         shrunk = poqi_traces.shrink(trace)

@@ -98,7 +98,7 @@ def test_an_example_is_not_fixed_by_an_asynchronous_network() -> None:
 
 @pytest.mark.slow
 def test_what_still_violates_in_rounds_is_not_fixed_by_an_asynchronous_network() -> None:
-    seeds, met = seed_range(ci=20, soak=600), set()
+    seeds, met = seed_range(ci=60, soak=600), set()
     draw = random.Random(seeds.start)
     for trace in filter(None, (draw_violation(seed, SAFETY) for seed in seeds)):
         for readings in TIMER, {"name_sample": "yes"}, draw_readings(draw), draw_readings(draw):

@@ -62,7 +62,7 @@ def compare(question: Question, states: int | None = None) -> Counter:
 
 @pytest.mark.parametrize("draw", [questions_for_views, questions_for_views_of_two_samples])
 def test_composed_views_agree_with_the_plain_search(draw) -> None:
-    seeds, compared = seed_range(ci=1, soak=60, first=3), Counter()
+    seeds, compared = seed_range(ci=3, soak=60, first=3), Counter()
     small = (one for one in draw(seeds.start) if one.nodes <= 3 and not one.config.has_timers)
     for seed, question in zip(seeds, islice(small, len(seeds)), strict=True):
         lossy = replace(question, network="lossy", losses=Random(seed).choice((1, 1, 2)))

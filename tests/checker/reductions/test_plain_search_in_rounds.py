@@ -184,7 +184,7 @@ def test_a_small_case_with_timers_and_a_crash() -> None:
 @pytest.mark.slow
 @pytest.mark.parametrize("fault", FAULTS.values(), ids=FAULTS)
 def test_drawn_cases_reach_the_records_of_the_plain_search(fault) -> None:
-    seeds, met = seed_range(ci=6, soak=150), Counter()
+    seeds, met = seed_range(ci=16, soak=150), Counter()
     for seed in count(seeds.start):
         case = draw_case(Random(f"{fault.name} {seed}"), fault)
         plain = PlainRounds(case, scaled(ci=700, soak=4_000))

@@ -141,7 +141,7 @@ def test_composed_views_give_the_verdicts_of_the_unreduced_engine_in_small_cases
 
 @pytest.mark.slow
 def test_composed_views_show_what_the_unreduced_engine_sees() -> None:
-    seeds = seed_range(ci=5, soak=40, first=200)
+    seeds = seed_range(ci=14, soak=40, first=200)
     most_nodes, states = scaled(ci=(3, 300), soak=(4, 1_500))
     violated: set[str] = set()
     certified = 0

@@ -94,7 +94,7 @@ def follow_advice(seed: int, capsys) -> int:
 
 @pytest.mark.slow  # Runs a search.
 def test_what_drawn_questions_suggest_runs_and_keeps_the_rest_of_the_question(capsys) -> None:
-    assert sum(follow_advice(seed, capsys) for seed in seed_range(ci=6, soak=400)) > 10
+    assert sum(follow_advice(seed, capsys) for seed in seed_range(ci=24, soak=400)) > 10
 
 
 @pytest.mark.slow

@@ -348,7 +348,7 @@ def test_under_load_with_kills_a_node_needs_no_more_and_more(tmp_path: Path) -> 
     nodes = [subprocess.Popen([*POQI, "start", folder / f"node{node}"]) for node in range(4)]
     cluster, draw = Cluster(folder), np.random.default_rng(0)
     held = []
-    for _ in range(scaled(ci=1, soak=30)):
+    for _ in range(scaled(ci=3, soak=30)):
         answered = 0
         while answered < 20:
             assert nodes[0].poll() is None

@@ -8,7 +8,6 @@ import numpy as np
 import pytest
 
 from poqi.main import main
-from tests.soaking import scaled
 
 NAME = "resnet18_trained_on_our_photos_with_augmentation_epoch_90_seed"
 MODELS = """
@@ -40,7 +39,7 @@ def test_the_accuracy_stays_on_24_rows(options, head, tmp_path, monkeypatch, cap
     np.save("labels.npy", truth)
     np.save("inputs.npy", 2 * np.eye(3)[truth])
     Path("five_networks.py").write_text(MODELS.replace("NAME", NAME), encoding="utf-8")
-    models = [f"--model=five_networks:{NAME}_{seed}" for seed in range(scaled(ci=2, soak=5))]
+    models = [f"--model=five_networks:{NAME}_{seed}" for seed in range(5)]
     words = f"evaluate --inputs inputs.npy --labels labels.npy {options}".split()
     assert main([*words, *models]) == 0
     text = capsys.readouterr().out

@@ -18,8 +18,17 @@ import sys
 import tempfile
 
 import numpy
+import psutil
 
-LOADED = concurrent.futures.ProcessPoolExecutor, http.server, logging, numpy, selectors, tempfile
+LOADED = (
+    concurrent.futures.ProcessPoolExecutor,
+    http.server,
+    logging,
+    numpy,
+    psutil,
+    selectors,
+    tempfile,
+)
 MACOS = {
     os: "sched_getaffinity sched_setaffinity fdatasync posix_fadvise posix_fallocate getrandom "
     "memfd_create eventfd pidfd_open copy_file_range O_PATH",

@@ -18,7 +18,7 @@ from tests.extensions.cluster.helpers.clients_without_pause import POQI, Clients
 from tests.extensions.cluster.helpers.cluster_world import free_port
 from tests.soaking import scaled
 
-CHANGES = scaled(ci=1, soak=50)
+CHANGES = scaled(ci=2, soak=50)
 SECONDS = 1500
 """Timeout of the test in seconds, long enough for the slowest machine."""
 
