@@ -14,7 +14,6 @@ import pytest
 import poqi
 from poqi.main import main
 from poqi_ensembles.findings.suspects import suspicious_nodes
-from tests.soaking import in_soak
 
 COLUMNS = {"sample": "task", "model": "worker", "answer": "label"}
 GANG = {f"w{worker}" for worker in range(12)}
@@ -114,7 +113,7 @@ def test_evaluate_names_the_bloc_in_the_terminal_in_json_and_on_the_page(
 
 
 @pytest.mark.slow  # Runs whole votes.
-@pytest.mark.parametrize("tasks", [3000, *in_soak(90_000)])
+@pytest.mark.parametrize("tasks", [3000, 90_000])
 def test_a_bloc_makes_no_suspects_of_the_others(tasks: int) -> None:
     guesses = np.random.default_rng(1).integers(2, size=tasks)
     guesser = pd.DataFrame({"task": range(tasks), "worker": "guesser", "label": guesses})

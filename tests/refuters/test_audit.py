@@ -94,7 +94,7 @@ def test_an_audit_never_passes_a_history_that_was_changed(lab, trials, capsys):
     assert main(audit) == 0
     sound = json.loads(capsys.readouterr().out)
     assert (sound["verdict"], sound["checked"], sound["unchecked"]) == ("holds", size, 0)
-    for random in trials(12):
+    for random in trials(36):
         change = CHANGES[random.integers(len(CHANGES))]
         first, second = map(int, random.choice(size, 2, replace=False))
         changed = files if random.integers(2) else [files[random.integers(len(files))]]

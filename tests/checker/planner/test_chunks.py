@@ -223,3 +223,13 @@ def test_a_killed_worker_costs_only_its_chunk(kills, end, monkeypatch, tmp_path)
     assert (found.exhausted, found.finished) == (end, 32 if end else 128)
     searched = Counter(map(int, log.read_text().split()))
     assert {case for case, times in searched.items() if times > 1} == {32, 33, 34}
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("limits", [{}, {"states": 10**9}])
+def test_the_run_of_a_late_case_does_not_depend_on_lost_workers(limits) -> None:
+    readings = with_changes(PAPER, {"quorum": "majority"})
+    question = Question(3, 1, readings, "rounds", "plain", views=2, properties=(LATE,), samples=1)
+    others = ShortJobs(range(1, 9))
+    assert sweep(question, machines=others, **limits).results == sweep(question, **limits).results
+    assert others.cases >= 8

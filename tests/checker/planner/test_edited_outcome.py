@@ -192,10 +192,15 @@ class TestWithProvedSteps:
         ("line", "proved", "walked"),
         [
             (
+                "for n in range(4): parts[n] = max(0, parts[n] - PARTS // 4) + 0 // total",
+                "raises ZeroDivisionError",
+                "for 5 samples, the outcome raises ZeroDivisionError",
+            ),
+            (
                 "facts = facts if max(parts) < 4 * PARTS else []",
                 "does not end each sample exactly once",
                 "for 3 samples, the outcome does not end the sample exactly once",
-            )
+            ),
         ],
     )
     def test_a_late_flaw_is_shown_and_leaves_termination_undetermined(

@@ -130,7 +130,7 @@ def limited_term(*args, **named):
 def test_random_programs_do_what_they_do_in_cpython(monkeypatch) -> None:
     monkeypatch.setattr(terms, "term", limited_term)
     seen = Counter()
-    for seed in seed_range(ci=14, soak=1_200):
+    for seed in seed_range(ci=40, soak=1_200):
         random = Random(seed)
         source = Programs(random).whole()
         inputs = [[random.randint(-2, 3) for _ in range(3)] for _ in range(4)]

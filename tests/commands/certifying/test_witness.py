@@ -83,7 +83,11 @@ def test_paper_is_certified_until_the_nodes_can_be_out_of_step(
 @pytest.mark.slow  # Computes certificates.
 @pytest.mark.parametrize(
     ("nodes", "faults", "classes"),
-    [(4, 1, 3), *in_soak((7, 2, 30), (7, 1, 2))],
+    [
+        (4, 1, 3),
+        (4, 1, 30),
+        *in_soak((7, 2, 30), (7, 1, 2)),
+    ],
 )
 def test_witnesses_run_on_the_real_scores_and_stay_within_the_figures(
     nodes: int, faults: int, classes: int, tmp_path: Path, monkeypatch

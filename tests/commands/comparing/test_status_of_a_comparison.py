@@ -54,3 +54,8 @@ def test_a_late_violation_is_a_difference_unless_the_samples_are_stated(tmp_path
     assert (ended.returncode, yours["verdict"]) == (1, "violated")
     assert len(yours["predictions"]) > 2
     assert compare_in(tmp_path, *words, "--samples", "2").returncode == 0
+
+
+def test_also_beside_an_earlier_release(release: str) -> None:
+    status, found = compared(f"{CUT} {release}")
+    assert (status, found["changed"], found["undetermined"]) == (3, [], ["agreement"])

@@ -48,7 +48,7 @@ def make_crowd(columns_of, key="task"):
 @pytest.mark.parametrize("bystander", BYSTANDERS)
 def test_a_bystander_changes_no_figure(bystander, tmp_path):
     seen = Counter()
-    for seed in seed_range(ci=8, soak=400):
+    for seed in seed_range(ci=30, soak=400):
         drawn = draw(seed, bystander=bystander)
         outcome, said = judge(drawn, tmp_path / str(seed))
         seen[outcome] += 1

@@ -244,7 +244,6 @@ def test_a_reply_that_ends_before_its_length_is_asked_again() -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.each_value
 @pytest.mark.parametrize("status", [429, 500, 503])
 @pytest.mark.parametrize("parallel", [1, 4])
 def test_a_pause_beyond_the_deadline_ends_the_run_without_a_further_request(
