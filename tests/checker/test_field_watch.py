@@ -183,3 +183,9 @@ def test_each_thread_has_its_own_watch() -> None:
     with ThreadPoolExecutor(2) as pool:
         assert [*pool.map(watch, ["reward", "label"])] == ["Commit.reward", None]
     assert isinstance(vars(Commit)["reward"], MemberDescriptorType)
+
+
+def test_the_comparison_can_be_taken_from_a_watched_class() -> None:
+    with watching_fields([REWARD]):
+        assert Commit.__eq__(LIE, dataclasses.replace(LIE)) is True
+        assert Commit.__eq__(LIE, dataclasses.replace(LIE, view=1)) is False
