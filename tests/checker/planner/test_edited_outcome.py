@@ -1,6 +1,6 @@
 """An edited outcome is run on all evidence within the bounds, and on random evidence beyond.
 
-The proofs of the steps are left out here; ``tests/test_edits_of_hardened.py`` has them.
+The proofs of the steps are left out here; ``edits/test_edits_of_hardened.py`` has them.
 """
 
 import json

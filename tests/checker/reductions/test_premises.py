@@ -1,6 +1,6 @@
 """The shipped rules meet the premises of the ``views`` engine, under any supported readings.
 
-``tests/test_edited_rules.py`` has edits that break them.
+``tests/checker/edits/test_edited_rules.py`` has edits that break them.
 """
 
 from random import Random

@@ -22,6 +22,7 @@ from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS
 from poqi_core.runs.faults_and_networks import CRASH, SILENCE
 from poqi_core.step import step
 from tests.changed_cores import answered, copy_with, edit_file, run_with
+from tests.checker.edits.test_added_messages import SAMPLE, TYPES, run_script
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked
 from tests.checker.helpers.published_readings import random_published_readings
@@ -30,7 +31,6 @@ from tests.checker.helpers.safeguards import obstacle_to_views
 from tests.checker.helpers.unsafe_edits import before_counting
 from tests.checker.reductions import test_any_sample
 from tests.soaking import seed_range
-from tests.test_added_messages import SAMPLE, TYPES, run_script
 
 pytestmark = pytest.mark.slow  # Searches edited rules.
 

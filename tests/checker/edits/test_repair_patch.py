@@ -14,7 +14,7 @@ from tests.checker.helpers import sample_trials
 from tests.checker.helpers.edit_trials import run_with_repair
 from tests.soaking import SOAK_SEED, in_soak, scaled
 
-PATCH = Path(__file__).parents[1] / "docs" / "guide" / "repair.patch"
+PATCH = Path(__file__).parents[3] / "docs" / "guide" / "repair.patch"
 REPAIR = "-n 4 -f 1 --reading timeout=vote --reading own_vote=returned"
 ABSTRACT = f"{REPAIR} --abstract rewards,heard"
 

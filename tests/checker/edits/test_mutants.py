@@ -15,7 +15,7 @@ import pytest
 from tests.changed_cores import CORE, copy_with, run_with
 from tests.selection import as_slow
 
-ROOT = Path(__file__).parent.parent
+ROOT = Path(__file__).parents[3]
 
 
 class Mutant(NamedTuple):
