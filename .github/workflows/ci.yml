@@ -20,7 +20,7 @@ jobs:
       matrix:
         stage: [readme, extensions, slow, newest, torch]
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 90
     steps:
       - uses: actions/checkout@v7
         with:
