@@ -333,3 +333,8 @@ def test_a_table_beyond_the_limit_is_refused_before_it_is_built() -> None:
     crowd = {"task": voters.tolist(), "worker": np.roll(voters, 1).tolist(), "size": [1.5] * 24_000}
     with pytest.raises(ValueError, match="12,000 models and 12,000 samples are too large"):
         poqi.agree(crowd, sample="task", model="worker", number="size")
+
+
+def test_words_beside_numbers_stay_answers() -> None:
+    votes = [[1, "cat", 2, "dog"]] * 3 + [[1, "cat", 2, "cat"]]
+    assert [*map(str, poqi.agree(votes).answers)] == ["1", "cat", "2", "dog"]

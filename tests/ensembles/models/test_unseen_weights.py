@@ -8,6 +8,7 @@ import pytest
 
 import poqi
 from poqi.main import main
+from poqi_ensembles.models.cache.weights import WeightFiles
 
 pytestmark = pytest.mark.usefixtures("own_folder")
 
@@ -126,3 +127,15 @@ def test_the_preparation_of_other_models_does_not_run_a_function_again() -> None
     ask()
     with pytest.warns(UserWarning, match="does not use prepare"):
         assert poqi.ask(["mine:answer"], TEXTS, prepare={"resize": 8}).cached == {"mine.answer": 30}
+
+
+def test_weights_below_an_ignored_folder_do_not_count() -> None:
+    def digests() -> list[str]:
+        return WeightFiles(Path.cwd(), [Path("inputs")]).digests(())
+
+    Path("inputs/deep").mkdir(parents=True)
+    before = digests()
+    Path("inputs/deep/best.pt").touch()
+    assert digests() == before
+    Path("best.pt").touch()
+    assert digests() != before

@@ -15,6 +15,8 @@ from typing import Any, NamedTuple
 import pytest
 
 from poqi import Process, Protocol, timer
+from poqi_checker.budget import Budget
+from poqi_checker.shares import Shares
 from tests.soaking import seed_range
 
 STEPS = 7
@@ -166,3 +168,21 @@ def test_every_state_is_that_of_a_plain_program() -> None:
             seed,
             found.notes,
         )
+
+
+def test_a_message_that_changes_only_one_item_is_not_taken_for_ignored() -> None:
+    class Peer(Process):
+        def start(self):
+            self.slots = [0, 0]
+            for number in range(20):
+                self.send(self.others, number)
+
+        def receive(self, sender, message):
+            if message == 13:
+                self.slots[1] = 1
+
+    protocol = Protocol([Peer] * 2, never={"set": lambda peers: peers[0].slots[1] == 1})
+    assert (
+        protocol.check("plain", Budget(shares=Shares().only("searches"))).verdict.value
+        == "violated"
+    )
