@@ -95,7 +95,6 @@ SOURCES = ["a.csv", "frame", *[*FILES][1:]]
 
 @pytest.mark.slow  # Fits estimators.
 @pytest.mark.each_value
-@pytest.mark.each_value
 @pytest.mark.parametrize("kind", KINDS)
 @pytest.mark.parametrize("source", SOURCES)
 def test_a_vote_is_the_estimators_own_prediction(kind: str, source: str) -> None:
