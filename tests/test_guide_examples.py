@@ -13,14 +13,17 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import NamedTuple
 
+import numpy as np
 import pytest
 
+from poqi.main import main
+from poqi_runner.paper.outputs import read_outputs, shipped_outputs
 from tests.changed_cores import CORE
 from tests.ensembles.experiments.test_unchanged_rules import commit
 from tests.screens import assert_answer_is_on_screen
 from tests.soaking import scaled
 from tests.spec.helpers import tlc
-from tests.test_pages import ROOT, assert_is_drawn_as, is_shown
+from tests.test_pages import ROOT, assert_is_drawn_as, is_shown, list_sessions
 
 CHECKING, COUNTEREXAMPLES, EVALUATING, REPAIR, REWARDS = (
     f"docs/guide/{name}.md"
@@ -147,6 +150,24 @@ def test_counterexamples(clone) -> None:
 @pytest.mark.slow
 def test_evaluating(clone) -> None:
     assert follow(EVALUATING) == [0] * 6
+
+
+@pytest.mark.slow
+def test_files_of_ones_own_give_the_figures_of_the_bundled_models(clone, capsys) -> None:
+    """The guide says how to save one's own outputs, and which options to replace."""
+    bundled = read_outputs(shipped_outputs("fashion_mnist"))
+    Path("outputs").mkdir()
+    for node, scores in enumerate(bundled.vectors):
+        np.save(f"outputs/model{node}.npy", scores)
+    np.save("labels.npy", bundled.labels)
+    own = "--outputs outputs --labels labels.npy"
+    assert f"`{own}`" in (ROOT / EVALUATING).read_text(encoding="utf-8")
+    for command, shown in list_sessions(EVALUATING):
+        assert main(shlex.split(command.replace("--data-set fashion_mnist", own))[1:]) == 0
+        printed = capsys.readouterr().out
+        rows = re.findall(r"^(?:every honest node|PoQI, \w+|Sample 25) .*$", shown, re.M)
+        assert rows
+        assert [row for row in rows if row not in printed] == [], printed
 
 
 @pytest.mark.slow

@@ -1,5 +1,6 @@
 """The documentation is true: commands work, output is as shown, files and links exist."""
 
+import json
 import re
 import runpy
 import shlex
@@ -141,8 +142,20 @@ def tell(run) -> list[str]:
     return [f" {trace.steps} steps", short_summary(trace)[1:-1], mechanism(trace)]
 
 
+@pytest.mark.slow  # Proves the repaired protocol.
+def test_the_json_of_the_first_command_has_the_pictured_run(
+    pictured_run, tmp_path: Path, capsys
+) -> None:
+    capsys.readouterr()
+    assert main(["compare", "--paper", "--json"]) == 0
+    found = json.loads(capsys.readouterr().out)["published"]["results"]["agreement"]
+    told = f"{found['reason']} {found['cause']}"
+    assert [words for words in tell(pictured_run) if words not in told] == []
+    assert saved_by(shlex.split(found["command"])[1:], tmp_path).run == pictured_run
+
+
 @pytest.mark.slow
-@pytest.mark.parametrize("command", [[]])
+@pytest.mark.parametrize("command", [[], ["check"]])
 def test_the_example_of_the_help_saves_the_pictured_run(
     command: list[str], pictured_run, tmp_path: Path
 ) -> None:
@@ -237,6 +250,7 @@ def test_the_experiment_of_the_readme_fits_a_screen(answer) -> None:
     [
         "robustness --samples 50",
         "compare --paper --verbose",
+        "compare -n 4 -f 1 --reading quorum=majority",
         "certify -f 1 --samples 20 --data-set fashion_mnist --profile hardened --verbose",
         "evaluate --samples 60 --faulty-nodes 6 --attack equivocating",
         "evaluate --samples 60 --profile hardened --verbose",

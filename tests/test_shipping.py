@@ -191,6 +191,18 @@ def test_a_second_call_keeps_what_has_passed_for_the_same_files(clone: Path, tmp
     assert ended.stdout.startswith("1 of 2: claim 0\nkept: ")
 
 
+@pytest.mark.slow  # Starts Python.
+def test_nothing_is_kept_after_a_change_of_the_code_or_the_tests(clone: Path, stages_run) -> None:
+    list_only(clone, "pass")
+    for calls, file in enumerate(
+        [RULES, "ensembles/poqi_ensembles/agree.py", "tests/soaking.py"], 1
+    ):
+        with (clone / file).open("a") as module:
+            module.write("ADDED = 1\n")
+        assert main(clone / DIGESTS, is_run_by) == 0
+        assert len(stages_run) == calls
+
+
 SKIPPABLE = [stage for stage in LISTED["stage"] if "protocols" in stage]
 
 

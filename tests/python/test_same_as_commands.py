@@ -142,6 +142,45 @@ def table(tmp_path):
     return file
 
 
+@pytest.mark.slow  # Computes certificates.
+@pytest.mark.parametrize(
+    ("command", "options", "named"),
+    [
+        ("certify", "-f 1 --profile hardened --exclude m1", {"exclude": "m1"}),
+        (
+            "certify",
+            "-f 1 --profile hardened --samples 60 --exclude m0 --faulty-nodes m4 --sep ;",
+            {"samples": 60, "exclude": ["m0"], "faulty_nodes": ["m4"], "sep": ";"},
+        ),
+        ("robustness", "--nodes m4,m1,m2,m3", {"nodes": ["m4", "m1", "m2", "m3"]}),
+        (
+            "robustness",
+            "--exclude m0 --reading outcome=vote",
+            {"exclude": "m0", "readings": {"outcome": "vote"}},
+        ),
+    ],
+)
+def test_an_analysis_has_the_figures_and_warnings_of_its_command(
+    command, options, named, table, capsys
+):
+    words = [command, "--outputs", str(table), "--label-col", "wanted", "--json"]
+    assert main([*words, *options.split()]) == 0
+    out, err = capsys.readouterr()
+    report = json.loads(out)
+    result, said = called(getattr(poqi, command), table, "wanted", **named)
+    assert any("m4: its classes look permuted" in one for one in said)
+    assert err.splitlines() == [f"poqi {command}: warning: {one}" for one in report["warnings"]]
+    to_mend = [warning for warning in report["warnings"] if "models tolerate" not in warning]
+    assert said == [warning.replace("--samples", "samples") for warning in to_mend]
+    if command == "certify":
+        shares = report["methods"][0]["every_placement"]
+        assert result.certified.mean() == shares["certified"]
+        assert result.breakable.mean() == shares["breakable"]
+        assert ("If m4 lies" in repr(result)) == ("faulty_nodes" in named)
+    else:
+        assert json.loads(json.dumps([row._asdict() for row in result.rows])) == report["rows"]
+
+
 @pytest.mark.slow
 def test_an_analysis_names_its_arguments_in_errors(table):
     with pytest.raises(ValueError, match=r"^faults must be from 0 to 4, not 5"):

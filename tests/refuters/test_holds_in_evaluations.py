@@ -66,6 +66,13 @@ def test_no_attack_violates_a_property_of_these_rules(name, trials, monkeypatch)
         assert find_violations(profile, random) == set()
 
 
+@pytest.mark.slow  # Runs a proof.
+@pytest.mark.parametrize("name", [*RULES][:1])
+def test_the_check_says_that_such_rules_hold(name, monkeypatch) -> None:
+    profile = apply(monkeypatch, name)
+    assert poqi.check(4, 1, ["agreement", "termination"], profile=profile, workers=1).holds
+
+
 def test_a_node_that_is_left_behind_breaks_no_agreement_in_later_ties(monkeypatch) -> None:
     """Only termination fails: the node that missed a reward must not break ties by older ones."""
     edit(monkeypatch, *TELLS_NOBODY)

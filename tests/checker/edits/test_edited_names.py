@@ -91,13 +91,24 @@ def test_every_text_and_picture_names_the_edit(monkeypatch, capsys) -> None:
         assert not re.search(r"--\w+ '?\S+ \(edited\)", text), command
 
 
-@pytest.mark.parametrize("is_other_edited", [True])
+@pytest.mark.parametrize("is_other_edited", [False, True])
 def test_shipped_rules_keep_their_name(is_other_edited: bool, monkeypatch, capsys) -> None:
     if is_other_edited:
         edit(monkeypatch, broadcast, "on_sample", '"""\n', '"""\n    assert node\n')
     for command, file, _ in TEXTS:
         text = printed(command, capsys, file)
         assert not re.search(r"\(edited\)|,edited\b|edited protocol", text), command
+
+
+@pytest.mark.parametrize(
+    "command", [CHECK, f"simulate {QUESTION} --runs 3", "show out.itf.json", "blame out.itf.json"]
+)
+def test_json_gains_the_edits(command: str, monkeypatch, capsys) -> None:
+    printed(CHECK, capsys)
+    assert "edited_rules" not in json.loads(printed(f"{command} --json", capsys))
+    edit_paper(monkeypatch)
+    printed(CHECK, capsys)
+    assert json.loads(printed(f"{command} --json", capsys))["edited_rules"] == [PLACE]
 
 
 def test_programs_find_a_profile_and_a_method_under_its_plain_name(monkeypatch, capsys) -> None:

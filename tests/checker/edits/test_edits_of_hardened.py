@@ -1,5 +1,6 @@
 """Edits of ``hardened`` that use the rewards, or send less, get their verdicts."""
 
+import json
 import shlex
 from random import Random
 
@@ -202,3 +203,12 @@ def test_steps_that_read_rewards_are_played_for_six_samples(tmp_path):
     (result,) = answered(tmp_path, "-n 4 -f 1 --profile hardened --property termination")["results"]
     assert result["summary"] == "violated with 6 samples"
     assert run_with(tmp_path, *shlex.split(result["command"]), "--workers", "1").status == 1
+
+
+@pytest.mark.slow  # Checks an edited copy of the core.
+def test_a_private_function_may_have_another_name(tmp_path):
+    copy_with(tmp_path, FILE)
+    file = tmp_path / "poqi_core" / FILE
+    file.write_text(file.read_text("utf-8").replace("_leader(", "_chief("), "utf-8")
+    ended = run_with(tmp_path, "poqi", "check", *f"{ASK} agreement --json".split())
+    assert json.loads(ended.out)["verdict"] == "holds"

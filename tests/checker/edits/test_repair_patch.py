@@ -32,6 +32,19 @@ def test_the_patch_applies(repaired: Path) -> None:
 
 
 @pytest.mark.slow
+def test_the_repair_holds_beside_a_liar_with_one_label(repaired: Path) -> None:
+    case = "--predictions AAB? --adversary-labels 1"
+    found = answered(repaired, f"{ABSTRACT} {case} --property agreement,termination")
+    verdicts = [(one["verdict"], one["vacuous"], one["method"]) for one in found["results"]]
+    assert verdicts == [("holds", False, "plain search")] * 2
+    assert "any possible value of heard and rewards" in found["scope"]
+    assert "any possible value of heard and rewards" in found["limits"]["bounds"]
+    *wider, plain = (one["command"] for one in found["follow_ups"])
+    assert all("--abstract heard,rewards" in command for command in wider)
+    assert ("--abstract" in plain, plain.endswith("--engine plain")) == (False, True)
+
+
+@pytest.mark.slow
 def test_a_node_that_goes_on_after_its_decision_is_not_called_stuck(repaired: Path) -> None:
     readings = REPAIR.removeprefix("-n 4 -f 1 ").split()
     options = "--data-set", "fashion_mnist", "--samples", "2", "--explain", "0"
@@ -57,6 +70,40 @@ def test_blame_convicts_none_of_the_repairs_nodes(repaired: Path) -> None:
     found = json.loads(run_with(repaired, "poqi", "blame", "--json", "out.itf.json").out)
     assert (found["accused"], found["fits_rules"]) == ([], False)
     assert poqi_traces.blame(poqi_traces.read(repaired / "out.itf.json")) == ()
+
+
+@pytest.mark.slow
+def test_a_limit_on_the_exact_search_names_the_abstraction(repaired: Path) -> None:
+    question = (
+        "--network rounds --engine plain --predictions AA?B --property agreement --max-states 3"
+    )
+    exact = answered(repaired, f"{REPAIR} {question}")
+    assert exact["verdict"] == "undetermined"
+    assert any("--abstract rewards,heard" in note for note in exact["notes"])
+    assert "any possible value" not in exact["scope"]
+    assert not any(
+        "--abstract" in one for one in answered(repaired, f"{ABSTRACT} {question}")["notes"]
+    )
+
+
+@pytest.mark.slow
+def test_every_line_says_that_the_repair_holds_for_any_number_of_samples(repaired: Path) -> None:
+    question = f"{ABSTRACT},sample --fault silence --property agreement,total-order,termination"
+    found = answered(repaired, question)
+    assert {one["summary"] for one in found["results"]} == {
+        "holds for any number of samples and 2 labels"
+    }
+    assert not any(one["vacuous"] for one in found["results"])
+    assert "any number of samples" in found["scope"]
+    assert "any number of samples" in found["limits"]["bounds"]
+    assert "opaque number" in found["limits"]["only tested"]
+    assert found["follow_ups"] == []
+    assert "abstract search" in found["unreached_in"]
+    table = run_with(repaired, "poqi", "check", *question.split(), "--workers", "1", "--verbose")
+    assert table.status == 0
+    for text in json.dumps(found), " ".join((table.out + table.err).split()):
+        assert "any number of samples" in text
+        assert not re.search(r"\b(1|one|second|two) samples?\b|--samples", text)
 
 
 @pytest.mark.slow

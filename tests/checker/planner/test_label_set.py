@@ -1,5 +1,6 @@
 """An edited outcome is searched over one set of labels, of which any node may take any."""
 
+import shlex
 from dataclasses import replace
 from itertools import product
 from random import Random
@@ -7,6 +8,7 @@ from random import Random
 import pytest
 
 import poqi
+from poqi.main import main
 from poqi_checker.budget import Budget
 from poqi_checker.poqi_protocol.adversary.inputs import draw_instance
 from poqi_checker.poqi_protocol.planner import edited_outcome
@@ -96,3 +98,13 @@ class TestWithoutRandomEvidence:
         profile = ("hardened", "synchronous")[seed % 2]
         found = poqi.check(4, 1, "unanimity", profile=profile, samples=1, workers=1)
         assert found.verdicts["unanimity"] == "violated"
+
+    def test_the_command_for_a_violation_keeps_the_set(self, monkeypatch, capsys):
+        in_place_of_the_median(monkeypatch, "4 if {*labels} == {0, 4} else median")
+        check = "check -n 4 -f 1 --profile hardened --reading outcome=median --samples 1 --verbose"
+        check += " --property range-validity,evidence-agreement --workers 1 --labels"
+        assert main([*check.split(), "2"]) == 0
+        assert main([*check.split(), "3"]) == 1
+        lines = capsys.readouterr().out.splitlines()
+        command = next(line for line in lines if "--predictions" in line)
+        assert main(shlex.split(command)[1:]) == 1

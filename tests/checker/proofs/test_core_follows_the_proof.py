@@ -5,6 +5,8 @@ from dataclasses import replace
 
 import pytest
 
+from poqi.checking.scope import Scope
+from poqi.checking.scope_text import tabulate_scope
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits, Resource
 from poqi_checker.poqi_protocol.conformance.check import forbidden_step, wrong_outcome
@@ -15,7 +17,9 @@ from poqi_checker.poqi_protocol.conformance.start import check_start
 from poqi_checker.poqi_protocol.conformance.votes import in_all_votes
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.results.cache import notice_edits
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult, unanswered
 from poqi_checker.question import Question, properties_named
+from poqi_checker.verdict import Verdict
 from poqi_core import Config
 from poqi_core.messages import quoted_signatures, valid_evidence
 from poqi_core.messages.events import BallotTimeOut, RoundEnded
@@ -447,3 +451,19 @@ def test_the_line_and_a_remedy_are_told_before_any_random_run(monkeypatch) -> No
     notice = next(filter(None, told))
     assert "line 7, where it uses the syntax Import; move the import to the top" in notice
     assert told.index(notice) < told.index("a run")
+
+
+@pytest.mark.slow  # Runs a proof.
+def test_above_ten_nodes_the_scope_draws_no_conclusion() -> None:
+    """``test_broadcast_in_rounds.py`` has the real answer for seven nodes, and shares its proof."""
+
+    def scope(nodes):
+        asked = properties_named(["evidence-agreement"])
+        question = Question(nodes, 3, SYNCHRONOUS, "rounds", properties=asked, samples=1)
+        holds = PropertyResult("evidence-agreement", Verdict.HOLDS, method=CheckMethod.PROOF)
+        found = replace(unanswered(question, None), results=(holds,))
+        return " ".join(tabulate_scope(Scope("synchronous", question, found)).split())
+
+    assert "; so it is the broadcast of Dolev and Strong" in scope(7)
+    assert "; so " not in scope(11)
+    assert "trusted it is assumed that the code keeps to the proof at N=11 too" in scope(11)

@@ -9,6 +9,8 @@ from io import BytesIO
 import pytest
 
 import poqi_traces
+from poqi.checking.scope import Scope
+from poqi.checking.scope_text import tabulate_scope
 from poqi_checker.answer import answer
 from poqi_checker.budget import Budget, Resource
 from poqi_checker.instance import parse_patterns
@@ -19,6 +21,7 @@ from poqi_core.messages.message_types import Evidence
 from poqi_core.properties import Predicted, Records, property_named
 from poqi_core.readings import SYNCHRONOUS
 from tests.checker.helpers.check_command import refusal
+from tests.checker.helpers.single_methods import PROOF, covers
 from tests.soaking import in_soak, scaled
 
 
@@ -67,6 +70,20 @@ def test_the_search_of_the_broadcast_fails_if_a_liar_has_the_last_word() -> None
     """With f = 0 there is only one round, in which the liar can tell two nodes two labels."""
     question = Question(3, 0, SYNCHRONOUS, network="rounds", byzantine=(0,), samples=1)
     assert not broadcast_holds(question, Budget())
+
+
+@pytest.mark.slow  # Runs a search.
+def test_a_proof_answers_for_seven_nodes_of_which_three_are_faulty() -> None:
+    question = Question(7, 3, SYNCHRONOUS, network="rounds", byzantine=(0, 1, 3), samples=1)
+    assert covers(PROOF, question)
+    assert not covers(PROOF, replace(question, faults=2, byzantine=(0, 1, 3)))
+    assert not covers(PROOF, replace(question, network="lossy"))
+    found = answer(question)
+    assert {(result.verdict.value, result.engine) for result in found.results} == {
+        ("holds", "proof")
+    }
+    scope = " ".join(tabulate_scope(Scope("synchronous", question, found)).split())
+    assert "; so it is the broadcast of Dolev and Strong" in scope
 
 
 @pytest.mark.slow  # Runs a search.

@@ -16,6 +16,7 @@ from poqi_checker.question import Question, properties_named
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.protocols import outcome_from_evidence
 from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS
+from tests.checker.helpers.check_command import report
 from tests.checker.helpers.edited_functions import edit
 
 
@@ -71,3 +72,20 @@ def test_an_edit_that_needs_an_honest_abstention_does_not_hold(has_runs, monkeyp
     assert result.verdict.value == "violated"
     assert "_" in result.predictions[0]
     assert (result.method is CheckMethod.RANDOM_RUN) == has_runs
+
+
+@pytest.mark.slow  # Runs a search.
+@pytest.mark.parametrize(
+    ("options", "cases", "words"),
+    [
+        ("", 9, "up to 2 labels and abstentions,"),
+        ("--engine reduced", 4, "up to 2 labels (no honest node abstains in the search),"),
+    ],
+)
+def test_the_scope_says_whether_honest_nodes_abstain(options: str, cases: int, words: str) -> None:
+    found = report(
+        "-n 2 -f 0 --samples 1 --profile synchronous --network rounds "
+        f"--property agreement {options}"
+    )
+    assert (found["verdict"], found["instances"]) == ("holds", cases)
+    assert words in found["scope"]

@@ -113,6 +113,15 @@ def test_a_search_meets_what_random_evidence_has_missed(options, monkeypatch):
 
 
 @pytest.mark.slow
+@pytest.mark.parametrize("result", [AS_LIST, with_fact("Conflicted(sample, [view])")])
+def test_runs_in_rounds_name_what_they_cannot_hash(result, monkeypatch):
+    monkeypatch.setattr(answer, "try_outcome_types", lambda _: None)
+    return_instead(monkeypatch, result)
+    found = poqi.check(4, 1, "agreement", profile="synchronous", fault="crash", workers=1)
+    assert_is_undetermined(found, WRONG[result])
+
+
+@pytest.mark.slow
 def test_random_runs_name_a_wrong_result_for_a_batch(monkeypatch, capsys):
     return_instead(monkeypatch, AS_LIST, "number_of_inputs(evidence) > 1")
     found = poqi.check(4, 1, "agreement", profile="hardened", samples=3, workers=1)

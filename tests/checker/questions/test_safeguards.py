@@ -53,6 +53,19 @@ def test_only_an_edit_of_the_checked_protocol_needs_safeguards(monkeypatch) -> N
     assert all(Safeguards.of(Config(4, 1)))
 
 
+@pytest.mark.slow  # Tests the edited rules.
+@pytest.mark.parametrize("network", ["asynchronous", "rounds", "ordered"])
+def test_a_check_decides_once(network, monkeypatch) -> None:
+    edit_harmlessly(monkeypatch)
+    engine = "auto" if network == "ordered" else "plain"
+    question = asked(nodes=3, byzantine=(), views=1, network=network, engine=engine)
+    assert answer(question, ONE_WORKER)  # The tests of premises ask for themselves, and are kept.
+    decided, decide = [], Safeguards.of
+    monkeypatch.setattr(Safeguards, "of", lambda config: decided.append(config) or decide(config))
+    assert answer(question, ONE_WORKER).finished > 1
+    assert decided == [question.config]
+
+
 @pytest.mark.slow  # Searches the edited rules.
 def test_a_check_does_not_keep_the_decision_of_an_earlier_one(monkeypatch) -> None:
     question = replace(asked(nodes=3, case="AAB"), decided=Safeguards())

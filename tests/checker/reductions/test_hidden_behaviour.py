@@ -7,6 +7,8 @@ from random import Random
 
 import pytest
 
+from poqi.checking.scope import Scope
+from poqi.checking.trust import describe_alarms
 from poqi_checker.answer import answer
 from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.all_nodes.premises import ignored_events_have_no_effect
@@ -27,6 +29,7 @@ from poqi_core.readings import HARDENED, PAPER, SYNCHRONOUS
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked, begun, holding
 from tests.checker.helpers.safeguards import with_safeguards
+from tests.checker.helpers.unsafe_edits import harmless
 from tests.selection import as_slow
 from tests.soaking import in_soak, seed_range
 
@@ -148,6 +151,17 @@ def test_a_violation_in_a_further_view_is_found(monkeypatch) -> None:
     question = asked("unanimity", nodes=3, case="BB?", network="rounds", engine="plain", views=4)
     edit(monkeypatch, published, "on_preprepare", "== label_of(own)", "!= label_of(own)")
     assert verdict_of(question).verdict is Verdict.VIOLATED
+
+
+@pytest.mark.slow  # Tests edited rules.
+@few_steps
+def test_a_harmless_edit_keeps_its_search_by_views_with_more_views(monkeypatch) -> None:
+    harmless(monkeypatch)
+    question = asked(nodes=3, faults=1, case="?AA", views=5, engine="views", network="rounds")
+    found = answer(question, Limits(workers=1))
+    assert found.results[0].summary == "holds for one sample and 5 views"
+    alarms = describe_alarms(Scope("paper", question, found))
+    assert "scores change nothing; lies beyond the" in alarms
 
 
 @pytest.mark.slow  # Tests edited rules.

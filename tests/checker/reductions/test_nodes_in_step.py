@@ -9,11 +9,14 @@ from random import Random
 
 import pytest
 
+from poqi_checker.answer import answer
+from poqi_checker.budget import Limits
 from poqi_checker.instance import parse_patterns
 from poqi_checker.poqi_protocol.analyses.worst_case import PublishedProtocol
 from poqi_checker.poqi_protocol.planner.all_cases import by_single_views
 from poqi_checker.poqi_protocol.planner.methods import METHODS, ask
 from poqi_checker.poqi_protocol.results.cache import notice_edits
+from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_checker.poqi_protocol.search_by_views.alone import decides_in_order
 from poqi_checker.poqi_protocol.search_by_views.any_order import avoids_conflict, keeps_in_step
 from poqi_checker.question import Question
@@ -126,3 +129,14 @@ def test_a_search_confirms_each_holds_of_drawn_questions(monkeypatch) -> None:
     assert counts == {0, 1, 2}
     for words in "another reject", "conflict sample", "different labels", "out of order":
         assert words in "; ".join(obstacles)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("names", "faults", "fault"), [("total-order", 3, BYZANTINE), (BOTH, 2, NONE)]
+)
+def test_the_papers_seven_nodes_need_no_search_of_their_cases(names, faults, fault) -> None:
+    question = asked(names, nodes=7, faults=faults, fault=fault, samples=2, network="rounds")
+    found = answer(question, Limits(states=1))
+    assert (bool(found), found.methods) == (True, {CheckMethod.SINGLE_VIEWS})
+    assert not any(result.vacuous or result.reason for result in found.results)

@@ -76,7 +76,6 @@ def test_a_stored_text_gets_its_own_advice(monkeypatch) -> None:
 
 
 @pytest.mark.each_value
-@pytest.mark.each_value
 @pytest.mark.parametrize("name", IN_VIEWS)
 @pytest.mark.parametrize("condition", ["message.reward > 7", "message.label == 2"])
 def test_liars_vary_what_is_read(name: str, condition: str, monkeypatch) -> None:
@@ -167,6 +166,12 @@ def test_the_search_by_views_watches_ignored_lies_in_later_views(monkeypatch) ->
     notice_edits()
     assert find_named_field(CONFIG) is None
     assert broken_premise(CONFIG).startswith("a node reads ViewChange.reward in ")
+
+
+def test_another_order_of_a_sum_keeps_the_search_by_views(monkeypatch) -> None:
+    edit(monkeypatch, published, "rewarded", "reward + EARNED", "EARNED + reward")
+    notice_edits()
+    assert obstacle_to_views(CONFIG) is None
 
 
 # Added fields

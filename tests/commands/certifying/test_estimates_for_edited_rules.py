@@ -259,7 +259,7 @@ def test_an_experiment_has_no_certificate_from_an_estimate(proved, monkeypatch):
         assert set(certified()) == {None}
 
 
-@pytest.mark.parametrize(("most_nodes", "verdict"), [(3, "undetermined")])
+@pytest.mark.parametrize(("most_nodes", "verdict"), [(4, "holds"), (3, "undetermined")])
 def test_an_edited_paper_holds_only_where_its_premises_are_tested(most_nodes, verdict, monkeypatch):
     edited(monkeypatch, EDITS_PAPER)
     monkeypatch.setattr(conclusion, "MOST_NODES", most_nodes)

@@ -83,6 +83,15 @@ def test_a_warning_where_more_lie_than_the_quorum_assumes(
 
 
 # The shipped rules are known to be proved with the first reading; the second takes its own proof.
+@pytest.mark.slow  # Runs a proof.
+@pytest.mark.parametrize("reading", ["outcome=vote"])
+def test_a_reading_changes_what_the_nodes_follow(
+    reading: str, unanimous: list[str], capsys: pytest.CaptureFixture[str]
+) -> None:
+    assert main(["robustness", *unanimous, "--reading", reading]) == 0
+    assert f"profile hardened with f = 1 and {reading}" in " ".join(capsys.readouterr().out.split())
+    assert main(["robustness", *unanimous, "--reading", "lock=none"]) == 2
+    assert "samples cannot be certified" in capsys.readouterr().err
 
 
 @pytest.mark.slow  # Computes certificates.

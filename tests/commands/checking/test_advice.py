@@ -6,6 +6,7 @@ import runpy
 import shlex
 import sys
 from dataclasses import replace
+from itertools import product
 from random import Random
 
 import pytest
@@ -38,6 +39,13 @@ def refused_advice(question: str, capsys: pytest.CaptureFixture[str]) -> list[st
     return [f"{command}: {text}" for command, status, text in answers if status == MISUSE]
 
 
+PROTOCOLS = (
+    "-n 4 -f 1 --predictions ?AAB",
+    "-n 4 -f 1 --profile hardened",
+    "-n 3 -f 1 --profile synchronous --network rounds",
+)
+
+
 @pytest.mark.slow  # Runs a search.
 @pytest.mark.parametrize(
     "options",
@@ -45,6 +53,20 @@ def refused_advice(question: str, capsys: pytest.CaptureFixture[str]) -> list[st
 )
 def test_the_advice_about_termination(options, capsys) -> None:
     assert refused_advice(f"-n 4 -f 1 --profile hardened {options}", capsys) == []
+
+
+@pytest.mark.slow  # Runs a search.
+@pytest.mark.parametrize(
+    "protocol",
+    [
+        PROTOCOLS[0],
+    ],
+)
+def test_the_advice_for_every_network_and_fault(protocol, capsys) -> None:
+    networks = "", "--network asynchronous", "--network lossy --losses 1"
+    others = "", "--fault crash", "--fault none", "--faulty-nodes none", "--engine views"
+    questions = map(" ".join, product([protocol], networks, others))
+    assert [text for question in questions for text in refused_advice(question, capsys)] == []
 
 
 CHOICES = (

@@ -71,6 +71,24 @@ def test_a_killed_worker_changes_no_answer(cluster) -> None:
     assert answer_of(command) == report(SMALL) | {"seconds": 0}
 
 
+def test_short_jobs_finish_a_chunk_and_repeat_no_case(tmp_path) -> None:
+    with running(tmp_path, workers=0) as cluster:
+        (tmp_path / "hold").touch()
+        command = cluster.check(f"{SMALL} --dask {cluster.address} --workers 1 --save kept")
+        for jobs in range(1, 6):  # Dask itself gives a task up after four.
+            cluster.add_workers(1)
+            until(lambda: cluster.workers[0].pid in cluster.list_held() or command.poll())
+            assert len({*cluster.list_searched()}) == jobs
+            until(lambda jobs=jobs: count_saved(tmp_path / "kept") == 1 + jobs)
+            cluster.workers[0].terminate()
+            until(lambda: "Stopping worker" in cluster.logs[-1].read_text())
+            cluster.kill_workers()  # As SLURM does; Dask would wait 30 s for the held search.
+        (tmp_path / "hold").unlink()
+        cluster.add_workers(1)
+        assert answer_of(command) | {"notes": []} == (whole := report(SMALL)) | {"seconds": 0}
+        assert len(cluster.list_searched()) == whole["instances"] - 1
+
+
 def test_a_case_that_ends_every_worker_ends_the_check(tmp_path) -> None:
     with running(tmp_path, workers=0) as cluster:
         (tmp_path / "die").touch()
@@ -78,6 +96,100 @@ def test_a_case_that_ends_every_worker_ends_the_check(tmp_path) -> None:
         stopped = answer_of(command := cluster.check(f"{SMALL} --dask {cluster.address}"))
     assert (command.returncode, stopped["exhausted"]) == (3, Resource.WORKER.value)
     assert "whether they need more memory" in stopped["notes"][-1]
+
+
+def test_a_chunk_stays_below_the_memory_at_which_dask_pauses(tmp_path) -> None:
+    with running(tmp_path, workers=0) as cluster:
+        (tmp_path / "grow").touch()
+        cluster.add_workers(1, "--nanny --memory-limit 400MiB")
+        command = cluster.check(f"{SMALL} --dask {cluster.address} --workers 2")
+        until(lambda: command.poll() is not None or "Pausing" in cluster.logs[0].read_text())
+        assert "Pausing" not in cluster.logs[0].read_text()
+        stopped = answer_of(command)
+        assert (command.returncode, stopped["exhausted"]) == (3, Resource.MEMORY.value)
+        assert "only 280 MiB to its search; start the workers with a higher" in stopped["notes"][-1]
+        # With fewer workers, the chunk would get no more.
+        assert len(searched := cluster.list_searched()) == len({*searched})
+
+
+WAITING = """
+import sys, poqi
+from distributed import Client
+
+asked = {"network": "rounds", "views": 1, "samples": 2, "engine": "plain", "fault": "silence"}
+with Client(sys.argv[1]) as client:
+    spread = poqi.check(3, 1, "integrity", executor=client, faulty_nodes=[2], **asked)
+assert str(spread) == str(poqi.check(3, 1, "integrity", faulty_nodes=[2], workers=1, **asked))
+"""
+
+
+def test_the_function_warns_whenever_no_worker_runs_and_goes_on_with_the_next(tmp_path) -> None:
+    log = tmp_path / "warnings"
+
+    def await_warning(words: str, times: int = 1) -> None:
+        pattern = rf"<string>:7: UserWarning: at [\d:]+, {words}"
+        until(lambda: len(re.findall(pattern, log.read_text())) == times)
+
+    with running(tmp_path, workers=0) as cluster, log.open("w") as file:
+        (tmp_path / "hold").touch()
+        program = cluster.start("-c", WAITING, cluster.address, stderr=file)
+        await_warning("the Dask scheduler has no workers")
+        (tmp_path / "pause").touch()
+        cluster.add_workers(1)
+        await_warning("every Dask worker is paused")
+        cluster.kill_workers()
+        await_warning("the Dask scheduler has no workers", times=2)
+        (tmp_path / "pause").unlink()
+        (tmp_path / "hold").unlink()
+        cluster.add_workers(1)
+        assert program.wait(240) == 0, log.read_text()
+    assert log.read_text().count("UserWarning") == 3
+
+
+STOP_STEALING = """
+import sys
+from distributed import Client
+
+async def stop(dask_scheduler):
+    await dask_scheduler.extensions["stealing"].stop()
+
+with Client(sys.argv[1]) as client:
+    client.run_on_scheduler(stop)
+"""
+
+OTHER_WORK = """
+import os, pathlib, sys, time
+from distributed import Client, Status, get_worker
+
+def pause_with_a_chunk_behind():
+    worker = get_worker()
+    pathlib.Path("working").touch()
+    while len(worker.state.tasks) < 2:
+        time.sleep(0.02)
+    worker.loop.add_callback(setattr, worker, "status", Status.paused)
+    time.sleep(240)
+
+with Client(sys.argv[1]) as client:
+    # Unbound, the task would move to the next worker when this one is killed, and pause that too.
+    client.submit(pause_with_a_chunk_behind, workers=[*client.nthreads()]).result()
+"""
+
+
+def test_a_chunk_on_a_paused_worker_is_named_beside_a_running_one(tmp_path) -> None:
+    log = tmp_path / "warnings"
+    with running(tmp_path, workers=0) as cluster, log.open("w") as file:
+        # Without this, Dask often moves the chunk by itself.
+        cluster.start("-c", STOP_STEALING, cluster.address).wait(240)
+        cluster.add_workers(1)
+        cluster.start("-c", OTHER_WORK, cluster.address)
+        until((tmp_path / "working").exists)
+        program = cluster.start("-c", WAITING, cluster.address, stderr=file)
+        until(lambda: "every Dask worker is paused" in log.read_text())
+        cluster.add_workers(2)
+        address = re.search(r"Start worker at: +(\S+)", cluster.logs[0].read_text())[1]
+        until(lambda: f"waits on a paused Dask worker ({address})" in log.read_text())
+        cluster.workers[0].kill()
+        assert program.wait(240) == 0, log.read_text()
 
 
 def test_a_worker_without_poqi_is_named_and_survives(tmp_path) -> None:
@@ -91,6 +203,15 @@ def test_a_worker_without_poqi_is_named_and_survives(tmp_path) -> None:
     assert command.returncode == 2
     assert f"a Dask worker ({address}) cannot import PoQI: " in error
     assert "run pip install '.[dask]'" in error
+
+
+def test_a_worker_with_several_threads_gets_one_warning(tmp_path) -> None:
+    with running(tmp_path, workers=0) as cluster:
+        cluster.add_workers(1, "--nthreads 2")
+        command = cluster.check(f"{SMALL} --dask {cluster.address} --workers 4")
+        out, err = command.communicate(timeout=240)
+    assert err.count("--nworkers N --nthreads 1") == 1
+    assert json.loads(out)["results"] == report(SMALL)["results"]
 
 
 def test_a_client_without_the_settings_for_tls_is_told_of_them(tmp_path) -> None:

@@ -8,6 +8,7 @@ from contextlib import nullcontext
 import pytest
 
 import poqi
+import poqi_traces
 from poqi.checking import search
 from poqi.commands import explore
 from poqi.comparing import baseline
@@ -150,6 +151,12 @@ def test_the_default_check_says_nowhere_that_agreement_holds() -> None:
     assert four == ["holds", "violated", "holds", "violated"]
 
 
+@pytest.mark.slow  # Plays runs of ten nodes.
+def test_ten_nodes_lose_agreement_although_messages_name_their_sample() -> None:
+    found = report("-n 10 -f 3 --reading name_sample=yes --property agreement --first")
+    assert found["verdict"] == "violated"
+
+
 def list_commands(text: str) -> list[str]:
     return re.findall(r"^ +(poqi (?:check|simulate) .*)", text, re.M)
 
@@ -181,6 +188,15 @@ def test_too_many_cases_get_random_runs_unless_the_samples_are_stated(
     for command in commands:
         assert_is_stated_and_runs(command)
     assert run_command(f"check {question} --samples 2")[0] == 2
+
+
+@pytest.mark.slow  # Plays runs of many nodes.
+def test_a_violation_among_too_many_cases_names_a_command_that_shows_it(tmp_path) -> None:
+    file = tmp_path / "run.json"
+    assert run_command(f"check -n 20 -f 6 --property termination --first --trace {file}")[0] == 1
+    result = poqi.check(20, 6, "termination", first=True, workers=1)
+    for trace in poqi_traces.read(file), result.counterexample.trace:
+        assert run_command(trace.origin.command)[0] == 1
 
 
 @pytest.mark.parametrize(

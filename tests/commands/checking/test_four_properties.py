@@ -379,3 +379,12 @@ def test_a_violation_keeps_its_method_if_a_limit_ends_the_search_for_its_run(
     assert scope.startswith(f"published {words}")
     assert ("--predictions '?AAA,?AAA'" in scope) == is_searched
     assert "assumed every model answers in the same round" in scope
+
+
+@pytest.mark.slow  # Proves the repaired protocol.
+def test_the_scope_of_the_repaired_protocol_names_its_argument_in_words(capsys) -> None:
+    main(["compare", "--paper", "--verbose", "--workers", "1"])
+    scope = " ".join(capsys.readouterr().out.partition("\nScope\n")[2].split())
+    published, repaired = scope.split(" repaired ", 1)
+    assert "argued in words, not by z3" not in published
+    assert "argued in words, not by z3" in repaired

@@ -21,7 +21,7 @@ from poqi_checker.question import TooManyInstancesError
 from poqi_checker.verdict import Verdict
 from poqi_common import progress as progress_line
 from poqi_core.properties import OF_THE_PAPER
-from tests.checker.helpers.check_command import refusal
+from tests.checker.helpers.check_command import refusal, report
 from tests.checker.helpers.partial_answers import holding
 
 
@@ -174,6 +174,18 @@ def test_the_last_line_shows_the_first_violation(capsys) -> None:
     assert main(shlex.split(out.splitlines()[-1])[1:]) == 1
     shown = capsys.readouterr().out
     assert (shown.startswith("total-order is violated"), "N=4, f=1" in shown) == (True, True)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("profile", ["paper"])
+def test_a_row_has_the_four_verdicts_of_the_default_check(profile, capsys) -> None:
+    check(f"-n 3,4 -f 1 --profile {profile} --json --max-seconds 500")
+    rows = [json.loads(line) for line in capsys.readouterr().out.splitlines()]
+    for nodes, row in zip((3, 4), rows, strict=True):
+        plain = report(f"-n {nodes} -f 1 --profile {profile}")["four_properties"]
+        verdicts = [[result["verdict"] for result in each["results"]] for each in (row, plain)]
+        assert verdicts[0] == verdicts[1]
+        assert "undetermined" not in verdicts[0]
 
 
 @pytest.mark.slow

@@ -1,7 +1,10 @@
 """A ``holds`` of edited rules names the list of lies, and admits the premises that are tested."""
 
+import json
 import shlex
+import shutil
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -14,6 +17,7 @@ from poqi_checker.poqi_protocol.results.tested_premises import with_tested_premi
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_core.readings import HARDENED, PAPER
 from poqi_core.runs.faults_and_networks import NONE, SILENCE
+from tests.changed_cores import CORE, copy_with, run_with
 from tests.checker.helpers.check_command import report
 from tests.checker.helpers.partial_answers import asked, found, holding
 from tests.checker.helpers.safeguards import with_safeguards
@@ -102,6 +106,21 @@ def test_a_table_of_sizes_has_the_mark_in_its_rows(monkeypatch, capsys) -> None:
     assert sum(line.endswith("(premises only tested: agreement)") for line in lines) == 2
     assert any(line.endswith("--engine reduced") for line in lines)
     assert MARK.strip("()") in lines[-1]
+
+
+@pytest.mark.slow
+def test_compare_has_the_mark_in_its_table_and_its_last_line(tmp_path: Path) -> None:
+    copy_with(tmp_path, "protocols/published.py", ("def rewarded", "reward + EARNED", "1 + reward"))
+    unchanged = shutil.copytree(CORE, tmp_path / "old" / CORE.name)
+    words = "poqi", "compare", *SMALL.split(), "--unchanged", str(unchanged), "--workers", "1"
+    words += "--network", "asynchronous", "--engine", "views"
+    lines = run_with(tmp_path, *words).out.splitlines()
+    assert " ".join(" ".join(lines[:-1]).split()).partition("unchanged yours")[2].count(MARK) == 1
+    assert sum("--engine reduced" in line for line in lines) == 1
+    assert MARK.strip("()") in lines[-1]
+    compared = json.loads(run_with(tmp_path, *words, "--json").out)
+    sides = (compared[side]["agreement"] for side in ("unchanged", "yours"))
+    assert [side.get("premises_only_tested") for side in sides] == [None, True]
 
 
 NAMED = replace(PAPER, name_sample="yes")

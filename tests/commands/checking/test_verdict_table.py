@@ -103,6 +103,20 @@ def test_python_prints_the_table_of_the_command_and_json_has_its_states(check) -
         assert details[result["property"]].split(", ")[1].startswith(f"{result['states']:,} state")
 
 
+@pytest.mark.slow  # Runs a search.
+@pytest.mark.parametrize("name", ["agreement", "total-order", "unanimity"])
+def test_what_needs_a_second_sample_is_violated_unless_one_is_stated(name, check) -> None:
+    question = f"-n 4 -f 1 --property {name}"
+    status, out, err = check(f"{question} --first --trace run.json")
+    assert (status, rows_of(out)[-1][:2], err) == (1, [name, "violated"], "")
+    trace = poqi_traces.read("run.json")
+    assert (trace.violation.property, trace.run.config.samples) == (name, 2)
+    assert len(poqi_traces.replay(trace)) == trace.steps
+    status, out, err = check(f"{question} --samples 1 --trace other.json")
+    assert (status, "violated" in out) == (0, False)
+    assert err == "no counterexample was found; other.json was not written"
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("command", ["check", "simulate --runs 5 --seed 1"])
 def test_the_trace_is_of_the_first_line_whatever_the_order_of_the_options(command, capsys) -> None:

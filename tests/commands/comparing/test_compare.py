@@ -56,6 +56,40 @@ def compare_in(
 
 
 @pytest.mark.slow  # Starts other programs.
+def test_an_edited_rule_beside_the_unchanged_one(tmp_path: Path) -> None:
+    """The edited rule raises the quorum from one node to two, so neither node decides any more."""
+    shutil.copytree(CORE, tmp_path / CORE.name)
+    file = tmp_path / CORE.name / "protocols" / "rules.py"
+    rule = "return 2 * self.faults + 1"
+    text = file.read_text(encoding="utf-8")
+    assert rule in text
+    file.write_text(text.replace(rule, "return 2 * self.faults + 2", 1), encoding="utf-8")
+    found = compare(tmp_path, "--unchanged", str(CORE))
+    assert (found.returncode, found.stderr) == (1, "")
+    *_, row = (line for line in found.stdout.splitlines() if line.startswith("agreement"))
+    assert row.split("  ") == ["agreement", "violated in 3 steps", "vacuous"]
+    assert "node 0 decided label A for sample 0 and node 1 decided label B" in found.stdout
+    # The edited rules do not allow this run, so it is printed with the unchanged quorum.
+    assert "with the unchanged rules:" in found.stdout
+    assert "quorum 1\n" in found.stdout
+    assert "check it with --coverage" in found.stdout
+    assert "your rules are those in" not in found.stdout
+    assert "--trace" not in found.stdout, "compare refuses that option"
+
+
+@pytest.mark.slow
+def test_an_edit_that_only_another_profile_runs_gets_a_note(tmp_path: Path) -> None:
+    shutil.copytree(CORE, tmp_path / CORE.name)
+    file = tmp_path / CORE.name / "protocols" / "hardened.py"
+    text = file.read_text(encoding="utf-8")
+    file.write_text(text.replace(">= node.config.quorum", "> node.config.faults"), encoding="utf-8")
+    found = compare(tmp_path, "--unchanged", str(CORE))
+    note = "note: the profile paper runs none of the edited rules; use --profile hardened"
+    assert (found.returncode, note in found.stdout) == (0, True)
+    assert f"your rules are those in {tmp_path / CORE.name}" in found.stdout
+
+
+@pytest.mark.slow  # Starts other programs.
 def test_a_core_with_a_new_message_beside_the_last_commit(tmp_path: Path) -> None:
     """``poqi compare`` must run the old ``poqi_core`` with the old ``traces`` package.
 
@@ -114,6 +148,38 @@ def test_without_a_change_there_is_nothing_to_compare(tmp_path: Path) -> None:
 
 
 @pytest.mark.slow  # Starts other programs.
+def test_a_reading_is_compared_without_a_repository(tmp_path: Path) -> None:
+    """Comparing readings must not need git: after ``pip install`` there is no repository."""
+    shutil.copytree(CORE, tmp_path / CORE.name)
+    found = compare(tmp_path, "--reading", "quorum=majority")
+    assert (found.returncode, found.stderr) == (1, "")
+    assert "agreement  violated in 3 steps  vacuous" in found.stdout
+    unknown = compare(tmp_path, "--unchanged", "HEAD")
+    assert unknown.returncode == 2
+    assert "neither a commit nor a folder" in unknown.stderr
+
+
+@pytest.mark.slow  # Starts other programs.
+def test_each_sentence_is_about_the_run_that_its_command_shows(tmp_path: Path) -> None:
+    def poqi(*words: str) -> str:
+        command = [sys.executable, "-m", "poqi", *words]
+        environment = {**os.environ, "COLUMNS": "1000"}
+        return subprocess.run(
+            command, cwd=tmp_path, env=environment, capture_output=True, text=True
+        ).stdout
+
+    properties = "--property", "agreement", "--property", "integrity"
+    question = "-n", "2", "-f", "0", "--samples", "2", "--network", "asynchronous"
+    question += "--reading", "quorum=majority"
+    sentence, command, *_ = poqi("compare", *question, *properties).splitlines()
+    shown = " ".join(poqi(*command.split()[1:]).split())
+    title, _, what = sentence.partition(": ")
+    assert title == "agreement, under the unchanged rules"
+    assert "with the unchanged rules:" in shown
+    assert f"but: {what}" in shown
+
+
+@pytest.mark.slow  # Starts other programs.
 def test_a_plain_comparison_asks_the_four_properties_with_two_samples(tmp_path: Path) -> None:
     words = "compare -n 2 -f 0 --reading quorum=majority --workers 1 --max-seconds 600"
 
@@ -157,6 +223,23 @@ LARGER_QUORUM = "return 2 * self.faults + 2"
 
 
 @pytest.mark.slow  # Starts other programs.
+def test_a_new_violation_is_said_to_be_under_your_rules(tmp_path: Path) -> None:
+    copy_core(tmp_path / "old", QUORUM, LARGER_QUORUM)
+    found = compare(tmp_path, "--unchanged", "old", "--property", "integrity")
+    assert found.stdout.startswith("agreement, under your rules: ")
+    assert "unchanged rules: " not in found.stdout
+
+
+@pytest.mark.slow  # Starts other programs.
+def test_a_backup_beside_the_edited_core_is_the_unchanged_side(tmp_path: Path) -> None:
+    copy_core(tmp_path / "poqi_core", QUORUM, LARGER_QUORUM)
+    copy_core(tmp_path / "poqi_core (old)")
+    found = compare(tmp_path, "--unchanged", "poqi_core (old)", "--json")
+    assert (found.returncode, found.stderr) == (1, "")
+    assert json.loads(found.stdout)["unchanged"]["agreement"]["verdict"] == "violated"
+
+
+@pytest.mark.slow  # Starts other programs.
 def test_nothing_is_imported_from_the_working_folder_or_beside_the_copy(tmp_path: Path) -> None:
     copy_core(tmp_path / "old/poqi_core", QUORUM, LARGER_QUORUM)
     for file in "random.py", "old/random.py", "poqi_core/__init__.py":
@@ -179,6 +262,17 @@ def test_a_print_in_a_rule_goes_to_stderr(tmp_path: Path) -> None:
     assert found.returncode == 1
     assert "with the unchanged rules:\n\nagreement is violated" in found.stdout
     assert ('"my"' in found.stdout, '"my"' in found.stderr) == (False, True)
+
+
+@pytest.mark.slow  # Starts other programs.
+def test_a_note_says_that_a_folder_has_the_same_rules(tmp_path: Path) -> None:
+    copy_core(tmp_path / "backup", QUORUM, f"{QUORUM}  # A comment.")
+    note = "note: backup has the same rules as yours"
+    found = compare(tmp_path, "--unchanged", "backup")
+    assert found.returncode == 0
+    assert f"0 verdicts changed\n{note}\n" in found.stdout
+    found = compare(tmp_path, "--unchanged", "backup", "--json", "--reading", "quorum=majority")
+    assert (json.loads(found.stdout)["changed"], note in found.stderr) == (["agreement"], True)
 
 
 @pytest.mark.slow
@@ -219,6 +313,12 @@ def test_the_table_fits_the_terminal_and_loses_no_word(words, monkeypatch) -> No
     text = comparison.as_text(is_verbose=False)
     assert max(map(len, text.splitlines())) <= 80
     assert (text.count("before"), text.count("after")) == words
+
+
+@pytest.mark.slow  # Starts other programs.
+def test_a_warning_about_the_question_is_printed_once(tmp_path: Path) -> None:
+    found = compare(tmp_path, "--reading", "quorum=majority", "--predictions", "A?")
+    assert found.stderr.count("the quorums tolerate only 0") == 1
 
 
 @pytest.mark.slow  # Starts other programs.

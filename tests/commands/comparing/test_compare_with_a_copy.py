@@ -26,6 +26,17 @@ def test_a_copy_that_lacks_a_name_is_refused(name, error, tmp_path: Path, capfd)
     assert "internal error" not in said
 
 
+@pytest.mark.parametrize("width", [20, 80])
+def test_a_refusal_does_not_depend_on_the_width(width, tmp_path: Path, capfd, monkeypatch) -> None:
+    monkeypatch.setenv("COLUMNS", str(width))
+    for file in copy_core(tmp_path / "old").rglob("*.py"):
+        text = file.read_text(encoding="utf-8").replace("has_broadcast", "former_name")
+        file.write_text(text, encoding="utf-8")
+    assert main(["compare", *QUESTION, "--unchanged", str(tmp_path / "old")]) == 2
+    said = " ".join(capfd.readouterr().err.split())
+    assert "object has no attribute 'has_broadcast'); give --unchanged a commit" in said
+
+
 def test_a_copy_whose_own_rules_raise_is_refused(tmp_path: Path, capfd) -> None:
     copy_core(tmp_path / "old")
     (step,) = (tmp_path / "old").rglob("step.py")

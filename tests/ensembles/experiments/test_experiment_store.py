@@ -11,6 +11,7 @@ import numpy as np
 import pytest
 
 import poqi
+import poqi_core
 import poqi_runner
 from poqi.experimenting import running
 from poqi_core.protocols import outcome_from_evidence
@@ -117,6 +118,19 @@ def test_a_rule_that_is_replaced_in_memory_is_followed(experiment, monkeypatch) 
         patch.setattr(outcome_from_evidence, "plurality", lambda *_: None)
         assert experiment(**options).rows[0].accuracy == 0 != before[0].accuracy
     assert experiment(**options).rows == before
+
+
+@pytest.mark.slow  # Starts other programs.
+def test_an_edited_file_of_the_core_is_followed(tmp_path: Path) -> None:
+    options = {"methods": "experiments", "liars": 0, "samples": 40, "store": str(tmp_path / "runs")}
+    assert poqi.experiment(**options).rows[0].accuracy > 0.9
+    core = Path(shutil.copytree(poqi_core.__path__[0], tmp_path / "edited" / "poqi_core"))
+    rules = core / "protocols" / "rules.py"
+    rules.write_text(rules.read_text().replace("2 * objections >= self.nodes", "True"))
+    program = f"import poqi; poqi.experiment(**{options})"
+    environment = {**os.environ, "PYTHONPATH": str(core.parent)}
+    subprocess.run([sys.executable, "-c", program], cwd=tmp_path, env=environment, check=True)
+    assert len([*(tmp_path / "runs").iterdir()]) == 2
 
 
 @pytest.mark.slow  # Starts Python.

@@ -96,6 +96,11 @@ def test_probabilities_that_happen_to_add_up_are_those_of_samples(layout, order,
         check_all_qualities(script, tmp_path)
 
 
+def test_usual_layouts_are_read_however_good_the_models_are(tmp_path):
+    for seed in seed_range(ci=2, soak=300):
+        check_all_qualities(draw(seed, extras=()), tmp_path)
+
+
 @pytest.mark.parametrize("labels", ["none", "named"])
 def test_another_task_never_takes_the_place_of_unanimous_answers(labels, tmp_path):
     for seed in seed_range(ci=1, soak=60):

@@ -79,6 +79,15 @@ class Client(Process):
 
 
 @pytest.mark.usefixtures("numba")
+def test_the_engine_reduced_answers_if_it_saves_many_states() -> None:
+    # The clocks can be reduced away: they send no messages, and the property does not read them.
+    protocol = Protocol([Link] * 2 + [Clock] * 4, never={"late": lambda all: all[0].count > 999})
+    found = protocol.check()
+    assert found.verdict.value == "holds"
+    assert found.states == protocol.check("reduced").states
+
+
+@pytest.mark.usefixtures("numba")
 def test_every_interleaving_is_explored_where_macro_steps_save_little() -> None:
     def are_two(processes: list[Process]) -> bool:
         return sum(isinstance(one, Client) and one.has for one in processes) > 1

@@ -205,6 +205,24 @@ def test_no_fresh_process_outlives_its_check(module, fresh_process) -> None:
 
 
 @pytest.mark.slow  # Runs a search.
+def test_a_cycle_is_no_counterexample_if_a_random_run_diverges(module, fresh_process) -> None:
+    class Lamp(Process):
+        def start(self):
+            self.is_on = False
+
+        @timer
+        def blinks(self):
+            self.is_on = not self.is_on
+
+    inside = {"two inside": lambda all: len(all[0].gate.passed) > 1}
+    for place, verdict in ({"write": "pass", "read": "0"}, "violated"), (PLACES["mode"], None):
+        protocol = gate(module(source(**place)), Lamp, in_the_end=inside)
+        (result,) = protocol.check(budget=Budget(shares=Shares().only("searches"))).results
+        assert result.verdict.value == (verdict or "undetermined")
+        assert verdict is None or result.run.for_ever
+
+
+@pytest.mark.slow  # Runs a search.
 def test_each_run_starts_afresh(module, fresh_process) -> None:
     made = module("""
         from poqi import Process, Protocol, timer
@@ -573,3 +591,14 @@ def test_addresses_stay_out_of_a_trace_and_arrays_are_state(module) -> None:
     assert "AssertionError: Tagged# " in runs[0].steps[-1].changes[0]
     assert runs[0].steps[0].changes[0] == "short[0].count = 3"
     module(ODD).protocol.replay(runs[0], "no error")
+
+
+@pytest.mark.slow  # Runs a search.
+def test_such_a_trace_replays_in_another_process(tmp_path: Path) -> None:
+    (tmp_path / "odd.py").write_text(ODD)
+    for command, status in (
+        ("check odd.py --trace out.itf.json", 1),
+        ("trace replay out.itf.json --protocol odd.py", 0),
+    ):
+        ran = subprocess.run([sys.executable, "-m", "poqi", *command.split()], cwd=tmp_path)
+        assert ran.returncode == status

@@ -4,8 +4,10 @@ Training refuses to resume from a checkpoint that was written with other setting
 """
 
 import os
+import signal
 import subprocess
 import sys
+import time
 from dataclasses import replace
 from itertools import product
 from pathlib import Path
@@ -101,6 +103,39 @@ def test_interrupted_after_any_step_it_ends_with_the_same_weights(
     trained(output)
     assert output.read_bytes() == undisturbed
     assert [path.name for path in tmp_path.iterdir()] == ["w.safetensors"]
+
+
+def test_a_killed_training_goes_on_and_ends_with_the_same_weights(tmp_path: Path) -> None:
+    for split, samples in (("train", learnable(2 * 256)), ("test", TEST)):
+        np.savez(tmp_path / f"cifar10_{split}.npz", images=samples.images, labels=samples.labels)
+    names = ("undisturbed", "killed")
+
+    def start(name: str) -> subprocess.Popen[bytes]:
+        arguments = f"paper train --network resnet20 --epochs 1 --save-every 0 --output {name}"
+        return subprocess.Popen(
+            [sys.executable, "-m", "poqi", *arguments.split(), "--data", "."],
+            cwd=tmp_path,
+            env={**os.environ, "PYTHONPATH": os.pathsep.join(sys.path), "OMP_NUM_THREADS": "1"},
+            stdout=subprocess.DEVNULL,
+        )
+
+    assert start("undisturbed").wait() == 0
+    output = tmp_path / "killed"
+    partial = partial_path(output)
+    run = start("killed")
+    while run.poll() is None and not partial.exists():
+        time.sleep(0.002)
+    run.send_signal(signal.SIGKILL)
+    assert run.wait() == -signal.SIGKILL
+    assert not output.exists()
+    assert start("killed").wait() == 0
+    first, second = ((tmp_path / name).read_bytes() for name in names)
+    assert first == second
+    assert {path.name for path in tmp_path.iterdir()} == {
+        "cifar10_train.npz",
+        "cifar10_test.npz",
+        *names,
+    }
 
 
 def test_a_finished_training_is_not_done_again(tmp_path: Path, undisturbed: bytes) -> None:

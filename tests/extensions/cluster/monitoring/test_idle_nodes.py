@@ -1,6 +1,7 @@
 """Once no client waits, connected nodes have nothing waiting either, and are healthy."""
 
 import asyncio
+from random import Random
 
 import numpy as np
 import pytest
@@ -11,6 +12,7 @@ from poqi_cluster.node import loop, requests, timeouts
 from poqi_cluster.server.health import health_of
 from tests.extensions.cluster.helpers.cluster_world import inputs, run_lab
 from tests.extensions.cluster.helpers.simulated_cluster import run_simulated
+from tests.soaking import seed_range
 
 pytestmark = pytest.mark.slow  # Runs real nodes.
 
@@ -119,6 +121,27 @@ def test_a_long_request_does_not_wait_for_a_node_that_is_gone(tmp_path, monkeypa
             lambda: not any(node._requests.is_held(name) for node in lab.nodes.values())
         )
         await all_idle(lab)
+
+    run_lab(tmp_path, scenario)
+
+
+@pytest.mark.parametrize("seed", seed_range(ci=1, soak=3))
+def test_nothing_waits_after_random_outages_and_repeated_inputs(tmp_path, seed):
+    async def scenario(lab):
+        random = Random(seed)
+        for _ in range(8):
+            await restart_without_answers(lab, *random.sample(range(4), random.randrange(3)))
+            lab.partition(*random.sample(range(4), random.randrange(3)))
+            asked = []
+            for node in random.choices([*lab.nodes.values()], k=random.randint(1, 2)):
+                probe = np.full((1, random.choice([2, 2, 100_000])), random.randrange(2), np.uint8)
+                asked.append((node, node.classify(probe)))
+            await asyncio.sleep(random.choice([0, 0.05, 0.5, 1.2]))
+            for node, certificate in asked:
+                node.give_up(certificate)
+            lab.heal()
+            await asyncio.sleep(0.1)
+            await all_idle(lab)
 
     run_lab(tmp_path, scenario)
 
