@@ -19,7 +19,7 @@ def describe_list(question: Question, *, is_any_size: bool = False) -> str:
         return _LEFT_OUT
     views = _describe_views(question, is_any_size=is_any_size)
     parts = [*_list_labels(question), views, _describe_samples(question)]
-    names = "in any node's name, in or out of turn"
+    names = "in any node's name or nobody's, in or out of turn"
     if question.engine == "views":
         names = "in their own name and turn"
     return (

@@ -148,7 +148,7 @@ def test_the_scope_names_the_list(options, sent, monkeypatch) -> None:
     harmless(monkeypatch)
     _, lies = describe_faults(Scope("paper", asked(**options))).split("; ", 1)
     assert sent.format(" (and proposals for each liar's next view)") in lies
-    assert "in any node's name, in or out of turn" in lies
+    assert "in any node's name or nobody's, in or out of turn" in lies
     assert lies.endswith(LEFT_OUT)
 
 

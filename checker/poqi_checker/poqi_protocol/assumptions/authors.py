@@ -1,6 +1,6 @@
 """Test that nodes of the published protocol ignore a message whose sender may not send it.
 
-The search by views then needs no lie in another node's name, and none of a primary out of turn.
+The search by views then needs no lie in a false name, and none of a primary out of turn.
 """
 
 from collections.abc import Iterator
@@ -22,6 +22,7 @@ def impostures(
 ) -> Iterator[Received]:
     """Yield the messages with ``content`` in ``view`` that ``sender`` has no right to send."""
     primary, names_primary = config.primary(view), content.form.__slots__[0] == "primary"
+    yield Received(sender, message_of(content, config.nodes, config.nodes, view, sample))
     if names_primary and sender != primary:
         yield Received(sender, message_of(content, sender, sender, view, sample))
     if content.form not in PASSED_ON:

@@ -28,21 +28,25 @@ _NON_LABELS = ABSTAINS, None
 def list_lies_without_labels(
     config: Config, safeguards: Safeguards, lies: Iterable[Received]
 ) -> list[Received]:
-    """Return ``lies`` with each choice of non-labels that some state may accept.
-
-    Unless the rules have another validation, one state stands for all: the code that refuses such
-    a lie is given no state.
-    """
+    """Return ``lies`` with each choice of non-labels that some state may accept."""
     if not safeguards.are_rules_edited:
         return []
-    found = []
-    for lie in dict.fromkeys(one for usual in lies for one in _take_labels_away(usual)):
-        state = initial(config, (lie.sender + 1) % config.nodes)
-        with suppress(Exception):  # A validation that cannot handle the value does not accept it.
-            reason = reason_to_ignore(config, state, lie.sender, lie.message)
-            if reason is None or safeguards.has_other_validation:
-                found.append(lie)
-    return found
+    odd = dict.fromkeys(one for usual in lies for one in _take_labels_away(usual))
+    return [lie for lie in odd if may_pass_validation(config, safeguards, lie)]
+
+
+def may_pass_validation(config: Config, safeguards: Safeguards, lie: Received) -> bool:
+    """Return whether some state may accept the form of ``lie``.
+
+    Unless the rules have another validation, one state stands for all: the code that refuses a
+    malformed message is given no state.
+    """
+    state = initial(config, (lie.sender + 1) % config.nodes)
+    try:
+        reason = reason_to_ignore(config, state, lie.sender, lie.message)
+    except Exception:  # A validation that cannot handle a value does not accept it.
+        return False
+    return reason is None or safeguards.has_other_validation
 
 
 def _take_labels_away(lie: Received) -> Iterator[Received]:
