@@ -177,12 +177,14 @@ class Failure:
     """An error in a worker, with its traceback as text, since a traceback cannot be pickled."""
 
     def __init__(self, error: BaseException) -> None:
-        blame_edit(error)
+        blamed = blame_edit(error)
         self.traceback = format_exc()
         try:
             self.error: BaseException = pickle.loads(pickle.dumps(error))
         except Exception:
             self.error = RuntimeError(f"{type(error).__name__}: {error}")
+            if blamed:
+                self.error.add_note(blamed)
 
 
 def result_of[Result](outcome: Result | Failure) -> Result:

@@ -1,6 +1,7 @@
 """Say where an edited rule has raised an exception, and at which event."""
 
 import sys
+from itertools import takewhile
 from pathlib import Path
 from traceback import walk_tb
 from types import FrameType
@@ -8,6 +9,7 @@ from types import FrameType
 from poqi_common.core_edits import edited_rules, read_shipped_digests
 
 _CORE = "poqi_core"
+_PROTOCOLS = f"{_CORE}.protocols."
 _OPENING = "a rule raises "
 
 
@@ -32,19 +34,40 @@ def blame_edit(error: BaseException) -> str | None:
     for note in getattr(error, "__notes__", ()):
         if isinstance(note, str) and note.startswith(_OPENING):
             return note
-    frames = [frame for frame, _ in _list_frames(error)]
-    if not (isinstance(error, Exception) and frames and _is_in_rules(frames)):
+    if not isinstance(error, Exception) or isinstance(error, MemoryError):
         return None
-    error.add_note(text := describe_rule_error(error))
+    text: str | None = None
+    if isinstance(error, SyntaxError) and _CORE in Path(error.filename or "").parts:
+        place = f"{Path(error.filename or '').name}, line {error.lineno}"
+        text = f"{_OPENING}{type(error).__name__}({error.msg!r}) ({place})"
+    elif isinstance(error, RuntimeError) and isinstance(error.__cause__, StopIteration):
+        text = blame_edit(error.__cause__)  # Python replaces it when it leaves a generator.
+    elif _is_from_rules(error):
+        text = describe_rule_error(error)
+    if text is not None:
+        error.add_note(text)
     return text
 
 
-def _is_in_rules(frames: list[FrameType]) -> bool:
-    if _is_step(frames[0]):  # The checker's stand-ins also run below ``step``.
-        is_ours = _package_of(frames[-1]).startswith("poqi") and _package_of(frames[-1]) != _CORE
-        return not is_ours and bool(edited_rules())
-    in_core = [frame for frame in frames if _package_of(frame) == _CORE]
-    return frames[-1] in in_core and any(map(_is_edited, in_core))
+def _is_from_rules(error: Exception) -> bool:
+    frames = [frame for frame, _ in _list_frames(error)]
+    if not frames or _is_ours(frames[-1]):  # The checker's stand-ins also run below ``step``.
+        return False
+    if _is_step(frames[0]):
+        return bool(edited_rules())
+    if type(error).__module__.partition(".")[0] == _CORE:  # Such as its refusal of an option.
+        return False
+    below_ours = takewhile(lambda frame: not _is_ours(frame), reversed(frames))
+    in_core = [frame for frame in below_ours if _package_of(frame) == _CORE]
+    # A protocol's unedited function can fail on an edited constant, or call a replaced function.
+    if any(frame.f_globals["__name__"].startswith(_PROTOCOLS) for frame in in_core):
+        return bool(edited_rules())
+    return bool(in_core) and any(map(_is_edited, frames))
+
+
+def _is_ours(frame: FrameType) -> bool:
+    """Return whether a frame runs a part of PoQI other than the core."""
+    return _package_of(frame).startswith("poqi") and _package_of(frame) != _CORE
 
 
 def _list_frames(error: BaseException) -> list[tuple[FrameType, int]]:

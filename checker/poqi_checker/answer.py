@@ -9,7 +9,6 @@ from collections.abc import Callable
 from dataclasses import replace
 
 from poqi_checker.budget import Limits, Resource
-from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
 from poqi_checker.poqi_protocol.assumptions.added_messages import require_usable_messages
 from poqi_checker.poqi_protocol.assumptions.non_labels import list_sent_non_labels
 from poqi_checker.poqi_protocol.conformance.shipped import noting_edited_outcome
@@ -45,11 +44,12 @@ def answer(
     Ctrl-C ends the search early, like a time limit, and the results so far are kept.
 
     With ``limits`` None, the search is unlimited.  ``report`` is called periodically with the
-    progress.
+    progress.  If an edited rule raises an exception, each property without a counterexample is
+    undetermined, and its reason names the line.
 
     Raises:
         QuestionError: the stated bounds have too many instances, or an edited rule is not
-            deterministic, raises an exception, or rules out the engine that was named.
+            deterministic, or rules out the engine that was named.
     """
     started = time.monotonic()
     notice_edits()
@@ -70,10 +70,11 @@ def answer(
         except Exception as error:
             if (wrong := blame_outcome(error)) is not None:
                 return _keep_only_violations(partial, str(wrong))
-            blamed = blame_edit(error)
-            if blamed and list_sent_non_labels(question.config, question.safeguards):
-                raise RuleRaisesError(f"{blamed}; {_HANDLE_NON_LABELS}") from error
-            raise
+            if (blamed := blame_edit(error)) is None:
+                raise
+            has_non_labels = list_sent_non_labels(question.config, question.safeguards)
+            advice = _HANDLE_NON_LABELS if has_non_labels else "correct that rule"
+            return _keep_only_violations(partial, f"{blamed}; {advice}")
 
 
 def _keep_only_violations(partial: PartialAnswer, reason: str) -> QuestionResult:

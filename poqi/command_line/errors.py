@@ -99,7 +99,9 @@ def failure(error: BaseException, arguments: Sequence[str]) -> tuple[str, Exit]:
             ``python -X dev -m poqi`` shows the traceback.
     """
     if isinstance(error, CommandError):
-        return str(error), status_of(error)
+        # A command can take a rule's ValueError for that of a wrong option, or a damaged file.
+        blamed = error.__context__ and _blame_rule(error.__context__)
+        return (blamed, Exit.MISUSE) if blamed else (str(error), status_of(error))
     if isinstance(error, KeyboardInterrupt):
         return INTERRUPTED, Exit.INTERRUPTED
     # Avoid the import: if the module is not loaded, nothing has raised its error.
@@ -116,6 +118,8 @@ def failure(error: BaseException, arguments: Sequence[str]) -> tuple[str, Exit]:
         return str(wrong), Exit.MISUSE
     if sys.flags.dev_mode:
         raise error
+    if blamed := _blame_rule(error):
+        return blamed, Exit.MISUSE
     if isinstance(error, ModuleNotFoundError) and (advice := advice_for(error.name)):
         return advice, Exit.MISUSE
     if isinstance(error, ImportError) and (advice := _advise_on_installation(error.name)):
@@ -123,11 +127,18 @@ def failure(error: BaseException, arguments: Sequence[str]) -> tuple[str, Exit]:
     return _failed(error, arguments), Exit.FAILED
 
 
+def _blame_rule(error: BaseException) -> str | None:
+    """Return the message for the exception of an edited rule; None for any other."""
+    from poqi_common.rule_errors import blame_edit  # Lazy import, so that commands start fast.
+
+    blamed = None if any(map(_lacks_memory, _chain(error))) else blame_edit(error)
+    return blamed and f"{blamed}; correct that rule (python -X dev -m poqi shows the traceback)"
+
+
 def _failed(error: BaseException, arguments: Sequence[str]) -> str:
     """Return the message for an unexpected error, such as a full disk or a bug."""
     # Lazy import, so that commands start fast.
     from poqi_checker.budget import CapacityError
-    from poqi_common.rule_errors import blame_edit
 
     for cause in _chain(error):
         if isinstance(cause, FileMemoryError):
@@ -139,8 +150,6 @@ def _failed(error: BaseException, arguments: Sequence[str]) -> str:
         )
     if isinstance(error, CapacityError):
         return str(error)
-    if blamed := blame_edit(error):
-        return f"{blamed}; correct that rule (python -X dev -m poqi shows the traceback)"
     # Avoid the import: if the module is not loaded, no worker process can have failed.
     futures = sys.modules.get("concurrent.futures")
     if futures is not None and isinstance(error, futures.BrokenExecutor):

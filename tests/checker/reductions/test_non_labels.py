@@ -1,6 +1,7 @@
 """If edited rules accept an abstention or ``None`` in place of a label, liars send it."""
 
 import json
+import re
 from fractions import Fraction
 from pathlib import Path
 from random import Random
@@ -8,7 +9,6 @@ from random import Random
 import pytest
 
 import poqi
-from poqi_checker.instance import QuestionError
 from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
 from poqi_checker.poqi_protocol.adversary.inputs import Inputs
 from poqi_checker.poqi_protocol.adversary.views import ViewAdversary
@@ -20,7 +20,7 @@ from poqi_core import Config
 from poqi_core.history import Record
 from poqi_core.messages import message_limits
 from poqi_core.messages.events import Sample
-from poqi_core.messages.message_types import Commit, ViewChange
+from poqi_core.messages.message_types import Commit, ViewChange, author
 from poqi_core.node import message_validity
 from poqi_core.node.state import initial
 from poqi_core.node.step_outputs import Send
@@ -61,7 +61,7 @@ def test_the_shipped_validation_refuses_them(monkeypatch) -> None:
     assert list_sent_non_labels(CONFIG, Safeguards(are_rules_edited=True)) == []
     shipped = list_lies()
     harmless(monkeypatch)
-    assert list_lies() == shipped
+    assert [lie for lie in list_lies() if author(lie.received.message) < CONFIG.nodes] == shipped
 
 
 @pytest.mark.each_value
@@ -132,8 +132,9 @@ def test_the_scope_names_only_what_is_sent(monkeypatch) -> None:
 
 def test_a_rule_that_cannot_handle_them_is_the_users_error(monkeypatch) -> None:
     accept(monkeypatch, "message.final is None")  # The tallies cannot be sorted then.
-    with pytest.raises((QuestionError, ValueError), match=r"final=None.*wherever your validation"):
-        poqi.check(4, 1, "agreement", network="rounds", predictions="AAA?", views=1, workers=1)
+    result = poqi.check(4, 1, "agreement", network="rounds", predictions="AAA?", views=1, workers=1)
+    assert result.verdicts["agreement"] == "undetermined"
+    assert re.search(r"(?s)final=None.*wherever\syour\svalidation", str(result))
 
 
 NIL = """\

@@ -81,7 +81,7 @@ def test_it_goes_on_after_a_bad_file_and_has_the_highest_status(replayed) -> Non
 def test_it_goes_on_after_a_rule_has_failed(replayed, monkeypatch) -> None:
     monkeypatch.setattr(published, "on_decision", lambda node, message: 1 / 0)
     status, (first, second, _) = replayed("lying silent")
-    assert (status, second) == (4, "silent: still violates termination")
+    assert (status, second) == (2, "silent: still violates termination")
     assert "ZeroDivisionError" in first
 
 

@@ -45,7 +45,10 @@ class RuleRaisesError(RuleError):
     @classmethod
     def of(cls, error: Exception) -> Self:
         """Return the user's error for an exception that ``step`` has raised."""
-        return cls(f"{describe_rule_error(error)}; let it ignore that event with a reason instead")
+        blamed = describe_rule_error(error)
+        made = cls(f"{blamed}; let it ignore that event with a reason instead")
+        made.add_note(blamed)  # For ``blame_edit``, also if the error is raised later or elsewhere.
+        return made
 
 
 def checked_step(config: Config, state: NodeState, event: Event) -> Result:
