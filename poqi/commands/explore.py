@@ -111,7 +111,8 @@ def _pages(arguments: argparse.Namespace) -> Pages:
         recorded.replay()
     try:
         if recorded.trace.run.excerpt is not None:
-            return ExcerptScenario(recorded.trace.run, recorded.trace.origin.profile).pages()
+            trace = recorded.trace
+            return ExcerptScenario(trace.run, trace.origin.profile, recorded.violated).pages()
         return _pages_for(scenario_of_trace(recorded.trace))
     except QuestionError as error:
         raise CommandError(f"{name} cannot be explored: {error}") from None

@@ -8,7 +8,8 @@ Examples:
 With --reading, --profile or --property, the same events happen under other rules, or are judged by
 another property.  Honest nodes also take the steps that other rules need.  The answer says whether
 this one run still violates the property, or where it diverges and how it ends.  After an edit of
-poqi_core or of a custom protocol, the replay says that too.
+poqi_core or of a custom protocol, the replay says that too.  A trace that states no property is
+judged by agreement, integrity and total order.
 
 A custom protocol is code, and a trace never runs it unasked: name its file with --protocol.
 

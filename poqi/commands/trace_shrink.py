@@ -55,7 +55,7 @@ def run(arguments: argparse.Namespace) -> int:
     recorded = read_run(arguments.file, arguments.protocol)
     try:
         if recorded.violated is None and recorded.reached is None:
-            raise TraceError("the trace shows no violation")
+            raise TraceError(recorded.no_violation)
         with TaskProgress("looking for a shorter run"), recorded.explained():
             before, left, text = recorded.shortened()
     except TraceError as error:

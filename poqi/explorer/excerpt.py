@@ -75,7 +75,7 @@ class ExcerptRun(ChosenRun):
 
 @dataclass(frozen=True)
 class ExcerptScenario(PoqiBeginning):
-    """The start of an excerpt, and its recorded steps.
+    """The start of an excerpt, its recorded steps, and the property that they violate.
 
     Raises:
         QuestionError: there are too many nodes.
@@ -83,6 +83,7 @@ class ExcerptScenario(PoqiBeginning):
 
     run: Run
     profile: str
+    stated: str | None = None
 
     def __post_init__(self) -> None:
         check_number_of_nodes(self.run.config.nodes)

@@ -17,10 +17,11 @@ from poqi_core.messages.events import Received, RoundEnded
 from poqi_core.messages.message_types import Proposal
 from poqi_core.messages.prediction import Label
 from poqi_core.node.step_outputs import Send
-from poqi_core.properties import TRUE_LABEL, Violation, properties_for
+from poqi_core.properties import IN_TRACES, TRUE_LABEL, Violation, properties_for
 from poqi_core.runs.run import Delivery, Names
 from poqi_traces.drawings.diagram import Drawing
 from poqi_traces.drawings.page import cards, diagram, settings
+from poqi_traces.first_violation import SAFETY_OF_THE_PAPER
 from poqi_traces.ongoing import StepText
 from poqi_traces.poqi_run import PoqiRun
 from poqi_traces.text.names import in_own_names
@@ -90,7 +91,9 @@ class ScenarioRun(ChosenRun):
             names=scenario.names,
             allows_early_samples=scenario.allows_early_samples,
         )
-        super().__init__(run, [*[TRUE_LABEL] * bool(run.truth), *properties_for(instance.config)])
+        stated = (entry for entry in IN_TRACES if entry.name == scenario.stated)
+        judged = [*[TRUE_LABEL] * bool(run.truth), *properties_for(instance.config), *stated]
+        super().__init__(run, [*dict.fromkeys(judged)])
         self._system = scenario.system
 
     def possible_steps(self) -> Iterator[Delivery]:
@@ -142,6 +145,7 @@ class PoqiBeginning(Beginning[ChosenRun]):
     """A start of the PoQI protocol, and how the runs from it are drawn and saved."""
 
     profile: str
+    stated: str | None
 
     @property
     @abstractmethod
@@ -170,15 +174,33 @@ class PoqiBeginning(Beginning[ChosenRun]):
         )
 
     def file(self, run: ChosenRun) -> str:
-        """Return ``run`` as a trace file: a counterexample if its last step violates a property."""
-        for name in run.violated():
-            # Recording fails if the property was violated before the last step; try the next.
-            with suppress(poqi_traces.TraceError):
-                return poqi_traces.write(self._trace(run, name))
-        return poqi_traces.write(self._trace(run, None))
+        """Return the whole ``run`` as a trace file, which names its first violation.
 
-    def _trace(self, run: ChosenRun, violated: str | None) -> poqi_traces.Trace:
-        deliveries = tuple(executed.delivery for executed in run.executed_steps)
+        A lesser property often breaks on the way to the one that the user is after.  So that of
+        the continued trace goes first, and then the paper's.
+        """
+        whole, first = self._trace(run, None), self._list_first_violations(run)
+        rank = {name: (name != self.stated, name not in SAFETY_OF_THE_PAPER) for name in first}
+        for name in sorted(first, key=rank.__getitem__):
+            with suppress(poqi_traces.TraceError):  # A trace may count a deadlock earlier.
+                breach = self._trace(run, name, first[name]).breach
+                later_steps = whole.steps - first[name]
+                return poqi_traces.write(replace(whole, breach=breach, later_steps=later_steps))
+        return poqi_traces.write(whole)
+
+    def _list_first_violations(self, run: ChosenRun) -> dict[str, int]:
+        """Return after how many steps ``run`` first violates each property, the earliest first."""
+        again = self.before_steps.fork()
+        first = dict.fromkeys(again.violated(), 0)
+        for executed in run.executed_steps:
+            again.perform(executed.delivery)
+            first |= {name: again.length for name in again.violated() if name not in first}
+        return first
+
+    def _trace(
+        self, run: ChosenRun, violated: str | None, steps: int | None = None
+    ) -> poqi_traces.Trace:
+        deliveries = tuple(executed.delivery for executed in run.executed_steps[:steps])
         whole = replace(run.run, deliveries=deliveries)
         return poqi_traces.record(whole, violated, profile=self.profile)
 
@@ -205,6 +227,7 @@ class Scenario(PoqiBeginning):
         truth: the true labels in that file, if it is a run on real data.
         names: the names in that file.
         allows_early_samples: whether a sample in that file comes early, so that others may too.
+        stated: the property that this file violates, if any.
 
     Raises:
         QuestionError: there are too many nodes or messages, or the faults or the network are not
@@ -218,6 +241,7 @@ class Scenario(PoqiBeginning):
     truth: tuple[tuple[int, Label], ...] = ()
     names: Names | None = None
     allows_early_samples: bool = False
+    stated: str | None = None
 
     def __post_init__(self) -> None:
         instance = self.instance
@@ -298,4 +322,5 @@ def scenario_of_trace(trace: poqi_traces.Trace) -> Scenario:
         run.truth,
         run.names,
         run.allows_early_samples,
+        None if trace.breach is None or trace.own_property else trace.breach.property,
     )

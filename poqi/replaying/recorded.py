@@ -22,8 +22,10 @@ from poqi_common.core_edits import list_edit_fields
 from poqi_common.errors import CommandError, Exit
 from poqi_common.output import STANDARD_STREAM
 from poqi_common.terminal import fitted
+from poqi_common.words import counted
 from poqi_core.runs.possible_events import DepartureError
 from poqi_traces import OwnTrace
+from poqi_traces.first_violation import NO_VIOLATION, judged
 from poqi_traces.itf.file import read_any
 from poqi_traces.ongoing import CorrectedVerdictError
 from poqi_traces.text.titles import violated_in_words
@@ -48,6 +50,8 @@ class RecordedRun(ABC):
         command: the command that has recorded the run; may be empty.
         violated: the property that the run violates; None if it shows no violation.
         reached: the ``sometimes`` property that the run makes true, if any.
+        later_steps: the number of steps that follow the violation.
+        no_violation: what is known of a run without ``violated``, as a sentence.
     """
 
     name: str
@@ -56,7 +60,9 @@ class RecordedRun(ABC):
     steps: int
     violated: str | None
     reached: str | None = None
+    later_steps = 0
     headline: str
+    no_violation = "the trace states no violation"
 
     @abstractmethod
     def text(self, *, everything: bool, verbose: bool = False) -> str:
@@ -96,7 +102,7 @@ class RecordedRun(ABC):
         """Say which property the run violates or reaches, if any."""
         if self.reached is not None:
             return f"{self.reached} is reached"
-        return "the trace shows no violation" if self.violated is None else self.violation()
+        return self.no_violation if self.violated is None else self.violation()
 
     def violation(self) -> str:
         """Say which property the run violates."""
@@ -136,13 +142,16 @@ class RecordedRun(ABC):
 class RecordedPoqiRun(RecordedRun):
     """A recorded run of PoQI's own protocol."""
 
+    no_violation = NO_VIOLATION
+
     def __init__(self, name: str, trace: poqi_traces.Trace) -> None:
+        trace = judged(trace)
         self.name, self.trace, self.protocol = name, trace, "the protocol"
         self.command, self.steps = trace.origin.command, trace.steps
         if trace.unknown_settings:  # The command has options that this version lacks.
             self.command = ""
         self.violated = None if trace.breach is None else trace.breach.property
-        self.headline = poqi_traces.headline(trace)
+        self.later_steps, self.headline = trace.later_steps, poqi_traces.headline(trace)
 
     def text(self, *, everything: bool, verbose: bool = False) -> str:
         """Return the run as text, after the decisions if it is the run of a cluster."""
@@ -192,6 +201,8 @@ class RecordedPoqiRun(RecordedRun):
     def violation(self) -> str:
         """Say which property the run violates, and why."""
         violated = violated_in_words(self.trace.violation.property)
+        if self.later_steps:
+            violated += f" after {counted(self.steps - self.later_steps, 'step')}"
         words = f"{violated}: {poqi_traces.reason(self.trace)}"
         if self.trace.lacks_function:
             words += " (as recorded: the file lacks the function of this property)"

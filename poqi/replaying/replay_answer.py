@@ -72,7 +72,7 @@ def _reproduced(recorded: RecordedRun) -> ReplayAnswer:
     """Return the answer for a run in which every state is as recorded."""
     same = f"takes the same {counted(recorded.steps, 'step')}"
     lines = [f"{recorded.name}: {recorded.protocol} {same}", recorded.outcome()]
-    after = recorded.steps if recorded.violated else None
+    after = recorded.steps - recorded.later_steps if recorded.violated else None
     fields = {**_fields(recorded, None), "violated_after": after}
     lacks_function = isinstance(recorded, RecordedPoqiRun) and recorded.trace.lacks_function
     if recorded.violated is None or lacks_function:

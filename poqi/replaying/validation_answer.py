@@ -39,6 +39,7 @@ def answer_validation(file: str, folder: Path | None, max_seconds: float) -> Rep
             f"{file} is a run of a custom protocol, which has no specification in TLA+; check it "
             "with poqi trace replay"
         )
+    trace = trace.up_to_violation()  # TLC judges the last state.
     command = None if folder is None else keep_model(trace, folder)
     with TaskProgress(f"TLC follows {file}"):
         result = validate(trace, max_seconds)

@@ -121,7 +121,7 @@ def test_mutated_files(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> No
         (
             "#meta/poqi/schema",
             9,
-            f"it has format 9, and PoQI {__version__} knows formats up to 7; a newer",
+            f"it has format 9, and PoQI {__version__} knows formats up to 8; a newer",
         ),
         ("#meta/poqi/violated", "agreement", "violated: expected a list of at most one item, fou"),
         ("#meta/poqi/nodes", 10**9, "#meta.poqi.nodes: expected at most 1000, found 1000000000"),

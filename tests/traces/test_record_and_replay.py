@@ -120,11 +120,11 @@ def test_only_a_run_that_is_what_it_claims_to_be_becomes_a_trace(
         poqi_traces.record(run, name, profile="literal")
 
 
-def test_a_trace_without_a_property_shows_no_violation() -> None:
-    """The run violates agreement, but the trace does not name this property."""
-    walk = poqi_traces.record(two_words(), None, profile="literal")
+def test_a_trace_without_a_property_shows_no_violation_before_there_is_one() -> None:
+    run = two_words()
+    walk = poqi_traces.record(replace(run, deliveries=run.deliveries[:1]), None, profile="literal")
     shown = poqi_traces.show(walk)
-    assert shown.startswith("a run of 2 steps\n  nodes       N = 4")
+    assert shown.startswith("a run of 1 step\n  nodes       N = 4")
     assert "violated" not in shown
     for ask in (poqi_traces.reason, poqi_traces.shrink):
         with pytest.raises(poqi_traces.TraceError, match="the trace shows no violation"):

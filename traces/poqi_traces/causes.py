@@ -99,6 +99,7 @@ def steps_behind_violation(trace: Trace, executed_steps: Sequence[ExecutedStep])
     """
     if trace.breach is None or trace.unknown_settings or trace.lacks_function:
         return range(len(executed_steps))
+    trace, executed_steps = trace.up_to_violation(), executed_steps[: trace.violated_after]
     entry = trace.violated_property
     if trace.run.loop is not None:  # A loop may only send messages again.
         return range(len(executed_steps))

@@ -10,6 +10,7 @@ from poqi_core.runs.possible_events import DepartureError, ExecutedStep
 from poqi_core.runs.run import Run
 from poqi_core.version import __version__
 from poqi_traces.common_order import Order
+from poqi_traces.first_violation import judged
 from poqi_traces.itf.inferred_steps import inferred_steps
 from poqi_traces.itf.migrations import ADDED_TYPES, unknown_settings_error
 from poqi_traces.ongoing import replay_steps
@@ -77,6 +78,7 @@ def replay(
     """Rerun the protocol on the events of ``trace``, and return the steps.
 
     A file lacks the function of a user's property, so only the states of such a run are compared.
+    A trace that states no property is judged by agreement, integrity and total order.
 
     With any of the options, the question is whether the same events still violate the property.
     States may then differ from the file, as they do after an edit of the core, and the steps end
@@ -95,6 +97,7 @@ def replay(
         UndeterminedError: the run does not reach its end, so the answer is unknown.
         ValueError: an option is unknown, or does not fit the run.
     """
+    trace = judged(trace)
     if profile is None and not readings and property is None:
         return _replay_as_recorded(trace)
     run = with_other_rules(trace.run, profile, readings or {})
@@ -107,6 +110,10 @@ def replay(
     entry = _property_for(trace, run, property)
     was_violated = bool(entry and trace.breach and entry.name == trace.breach.property)
     if entry and entry.when_stuck and was_violated:
+        if trace.later_steps:  # A lie after the deadlock may have ended it.
+            return replay(
+                trace.up_to_violation(), profile=profile, readings=readings, property=entry
+            )
         if run == trace.run and entry == trace.violated_property and not is_inferred:
             return recorded
         return replay_deadlock_under(run, recorded, entry, is_inferred=is_inferred)
@@ -142,6 +149,9 @@ def _replay_as_recorded(trace: Trace) -> tuple[ExecutedStep, ...]:
         raise DepartureError(0, f"it has types that the present rules lack: {added}")
     if trace.unknown_settings:
         raise DepartureError(0, unknown_settings_error(trace.unknown_settings))
+    if trace.later_steps:
+        _replay_as_recorded(trace.up_to_violation())
+        trace = replace(trace, breach=None, later_steps=0)
     name = None if trace.breach is None or trace.lacks_function else trace.breach.property
     ongoing = PoqiRun(trace.run, [] if name is None else [trace.violated_property])
     breaches = [*[None] * trace.steps, trace.breach]

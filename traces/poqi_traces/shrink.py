@@ -20,6 +20,7 @@ from poqi_core.messages.prediction import ABSTAINS, Label
 from poqi_core.properties import Property
 from poqi_core.runs.run import Delivery, Run
 from poqi_traces.common_order import MAY_HAVE_LOST_ORDER, Order, find_disorder
+from poqi_traces.first_violation import NO_VIOLATION, judged
 from poqi_traces.poqi_run import PoqiRun, ends_with_open_sample
 from poqi_traces.recording import record, replay
 from poqi_traces.shrinking.freedom import Freedom
@@ -132,11 +133,16 @@ def shrink(trace: Trace) -> Trace:
     Predictions and faulty nodes change only if the command that found the run left them open.
     After Ctrl-C, the result is the best run so far.  A run of the network ``ordered`` is shrunk as
     a run in rounds, and ``Trace.order`` of the result says whether it has kept the common order.
+    A trace that states no property is judged by agreement, integrity and total order.
 
     Raises:
         DepartureError: the trace cannot be replayed.
         TraceError: the trace shows no violation, or the violated property is unknown.
     """
+    whole = judged(trace)
+    if whole.breach is None:
+        raise TraceError(NO_VIOLATION)
+    trace = whole.up_to_violation()
     if "property" in trace.unknown_settings:
         raise TraceError("it violates a property of another version of PoQI")
     if trace.lacks_function:
@@ -145,7 +151,7 @@ def shrink(trace: Trace) -> Trace:
             "poqi_traces.shrink on the trace of the counterexample before you save it"
         )
     entry, origin = trace.violated_property, trace.origin
-    replay(trace)
+    replay(whole)
 
     def stop_at_ctrl_c() -> None:
         if interrupted():

@@ -81,6 +81,7 @@ class Cause:
 
 def cause_of(recorded: RecordedSteps) -> Cause:
     """Test the faults of a recorded run, for a bounded amount of work."""
+    recorded = recorded.up_to_violation()
     trace, cause = recorded.trace, Cause()
     if trace.breach is None or trace.lacks_function or recorded.is_inferred:
         return cause

@@ -107,6 +107,8 @@ def slide_of(
     sentences: Sequence[str],
 ) -> Slide:
     """Draw the steps that matter below ``sentences``: as arrows if legible, or as a table."""
+    end = trace.violated_after
+    trace, executed, steps = trace.up_to_violation(), executed[:end], steps[:end]
     if trace.run.loop is not None and trace.breach is not None:
         return endless_slide(trace, executed, sentences)
     if cause.losses and (loss := find_violating_loss(trace.run, executed, trace.violated_property)):

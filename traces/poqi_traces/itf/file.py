@@ -130,6 +130,7 @@ class Header(NamedTuple):
     order: Order | None = None
     edited_rules: tuple[str, ...] = ()
     digest_of_edits: str = ""
+    later_steps: int = 0
 
 
 def is_too_large(run: Run) -> bool:
@@ -222,6 +223,7 @@ def _header_of(trace: Trace) -> Header:
         order=trace.recorded_order,
         edited_rules=trace.edited_rules,
         digest_of_edits=trace.digest_of_edits,
+        later_steps=trace.later_steps,
     )
 
 
@@ -318,8 +320,10 @@ def from_text(text: str) -> Trace:
     if header.violated is not None and header.promise is not None:
         own = stored_property(header.violated.property, header.promise)
     run = replace(_with_start(run, header, snapshots[0].nodes), deliveries=deliveries)
-    edits = header.edited_rules, header.digest_of_edits
-    return Trace(run, header.violated, origin, snapshots, unknown, own, header.order, *edits)
+    if not 0 <= header.later_steps <= (0 if header.violated is None else len(deliveries)):
+        raise TraceError(f"{_HEADER}.later_steps: it must count steps after a violation")
+    rest = header.order, header.edited_rules, header.digest_of_edits, header.later_steps
+    return Trace(run, header.violated, origin, snapshots, unknown, own, *rest)
 
 
 def _read_states(states: Sequence[Json], header: Header) -> tuple[tuple[Snapshot, ...], set[str]]:

@@ -4,6 +4,7 @@ from typing import NamedTuple
 
 from poqi_common.core_edits import edited_rules
 from poqi_core.runs.possible_events import DepartureError, ExecutedStep
+from poqi_traces.first_violation import judged
 from poqi_traces.itf.inferred_steps import inferred_steps
 from poqi_traces.itf.migrations import with_its_quorum
 from poqi_traces.itf.unknown_rules import knows_rules, steps_in_file, without_rules
@@ -24,6 +25,11 @@ class RecordedSteps(NamedTuple):
     """The first step at which this version of PoQI acts differently; None if there is none."""
     trace: Trace
     """The trace, configured with the quorum size that the recorded nodes used."""
+
+    def up_to_violation(self) -> RecordedSteps:
+        """Return these steps and their trace, without those that follow the violation."""
+        trace = self.trace.up_to_violation()
+        return self._replace(steps=self.steps[: trace.steps], trace=trace)
 
     @property
     def is_inferred(self) -> bool:
@@ -56,7 +62,7 @@ class RecordedSteps(NamedTuple):
 
 def recorded_steps(trace: Trace) -> RecordedSteps:
     """Return the steps of ``trace``, reconstructing them if it was recorded under other rules."""
-    departure = None
+    trace, departure = judged(trace), None
     try:
         steps = replay(trace)
         if not trace.has_other_edits:

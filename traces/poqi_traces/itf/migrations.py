@@ -1,6 +1,6 @@
 """Upgrade trace files from older formats to the current one.
 
-The rest of this package knows only the current format.  Releases write the formats 2 and 5 to 7.
+The rest of this package knows only the current format.  Releases write the formats 2 and 5 to 8.
 
 A run that was recorded with an option that no longer exists cannot be replayed, but it can be
 shown.  It is shown with the thresholds that its nodes used, such as the size of a quorum, even if
@@ -175,7 +175,7 @@ def _quorums(trace: Trace) -> Iterator[int]:
             yield senders.bit_count()
 
 
-SCHEMA = 7
+SCHEMA = 8
 """The number of the current format."""
 
 OLDEST = 2
@@ -186,6 +186,8 @@ _Object = dict[str, Json]
 
 def schema_for(trace: Trace) -> int:
     """Return the oldest format that says what ``trace`` means, so that older releases read it."""
+    if trace.later_steps:
+        return 8
     if trace.run.excerpt is not None:
         return 7
     if trace.run.network == PARTIALLY_SYNCHRONOUS:
@@ -196,7 +198,7 @@ def schema_for(trace: Trace) -> int:
 
 def upgraded(document: _Object, schema: int) -> _Object:
     """Convert ``document``, a trace file of format ``schema``, to the current format."""
-    for version, upgrade in _STEPS.items():  # Format 7 only adds a field.
+    for version, upgrade in _STEPS.items():  # Formats 7 and 8 only add a field.
         if version >= schema:
             document = upgrade(document)
     return document

@@ -20,6 +20,7 @@ from poqi_core.runs.run import Run
 from poqi_traces.causes import find_held_messages, steps_behind_violation
 from poqi_traces.common_order import Order
 from poqi_traces.counterfactuals.needed_faults import SHORT, Cause, cause_of
+from poqi_traces.first_violation import NO_VIOLATION, judged
 from poqi_traces.itf.legacy_steps import recorded_steps
 from poqi_traces.itf.migrations import NOT_READINGS
 from poqi_traces.itf.unknown_rules import knows_rules
@@ -45,7 +46,7 @@ from poqi_traces.text.words import (
     rewards_in_words,
     time_in_words,
 )
-from poqi_traces.trace import Trace
+from poqi_traces.trace import Trace, TraceError
 
 _NUMBER = re.compile(r"-?\d+")
 _LABELS = re.compile(r"(?:\blabels? |\bpredicted |: )-?\d+(?: and -?\d+)*")
@@ -65,6 +66,7 @@ def short_summary(trace: Trace) -> str:
     """Describe the violation in one sentence, without the lies; empty if there is no violation."""
     if trace.breach is None:
         return ""
+    trace = trace.up_to_violation()
     cause = cause_of(recorded_steps(trace))
     words = cause_in_words(trace, cause, _effect(trace), _list_crashes(trace), is_brief=True)
     return in_own_names(words, trace.run)
@@ -87,6 +89,8 @@ def opening(
     trace: Trace, executed: Sequence[ExecutedStep], steps: Sequence[Step], cause: Cause
 ) -> tuple[str, str, list[str]]:
     """Return the cause of the violation, why it works, and for a long run each view's sentence."""
+    end = trace.violated_after
+    trace, executed, steps = trace.up_to_violation(), executed[:end], steps[:end]
     if not knows_rules(trace.run.config):
         return violation_summary(trace, cause), "", []
     is_long = trace.breach is not None and sum(step.needed for step in steps) > SHORT
@@ -112,6 +116,8 @@ def reason(trace: Trace) -> str:
     Raises:
         TraceError: the trace shows no violation.
     """
+    if (trace := judged(trace)).breach is None:
+        raise TraceError(NO_VIOLATION)
     return in_own_names(_effect(trace), trace.run, models=True)
 
 
@@ -309,7 +315,8 @@ def show(
     Only steps that the violation depends on are shown, unless ``everything`` is True.  With
     ``brief``, the text has only the violation, its cause and the views.  ``verbose`` adds the
     sentence on all that the search has covered.  A warning is included if this version of PoQI does
-    not reproduce the trace.
+    not reproduce the trace.  A trace that states no property is judged by agreement, integrity and
+    total order.
     """
     executed = recorded_steps(trace)
     trace = executed.trace
@@ -328,7 +335,7 @@ def show(
         list(step_lines(shown, len(steps), trace.run, style)),
         list(_omitted(len(steps) - len(shown))),
         list(_ending(trace, style)),
-        list(_waiting(trace, style)),
+        list(_waiting(trace.up_to_violation(), style)),
         list(_violation(trace, f"{outcome} {why}".strip(), style)),
     ]
     return "\n\n".join("\n".join(block) for block in blocks if block) + "\n"
@@ -414,7 +421,8 @@ def _ending(trace: Trace, style: Style) -> Iterator[str]:
 
 def _violation(trace: Trace, cause: str, style: Style) -> Iterator[str]:
     if trace.breach is not None:
-        yield style.painted(style.fact, f"{trace.breach.property} breaks at step {trace.steps}")
+        breaks = f"{trace.breach.property} breaks at step {trace.violated_after}"
+        yield style.painted(style.fact, breaks)
         yield from style.wrapped("  promised: ", "            ", meaning(trace))
         yield from style.wrapped("  but:      ", "            ", reason(trace))
         yield from style.wrapped("  cause:    ", "            ", cause)

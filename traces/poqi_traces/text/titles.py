@@ -49,6 +49,8 @@ def headline(trace: Trace) -> str:
     if trace.breach is None:
         return f"a run of {steps}"
     violated = violated_in_words(trace.breach.property)
+    if trace.later_steps:
+        return f"{violated} after {trace.violated_after} of {steps}"
     if "loop" in trace.unknown_settings:
         loop = f"the steps {trace.unknown_settings['loop']} to {trace.steps} repeat forever"
         return f"{violated}: {loop}"
