@@ -207,13 +207,14 @@ def test_without_an_edit_the_replay_tells_the_steps_and_the_violation(capsys) ->
 
 def test_a_run_that_violates_nothing_is_only_compared(tmp_path: Path, capsys) -> None:
     run = poqi_traces.read(LYING).run
+    run = replace(run, deliveries=run.deliveries[:1])
     file = tmp_path / "run.json"
     file.write_text(poqi_traces.write(poqi_traces.record(run, None)))
     for options in [], ["--reading", "name_sample=yes"]:
         status, said = replayed(capsys, str(file), *options, "--json")
         assert (status, json.loads(said)["violated_after"]) == (0, None)
     said = " ".join(replayed(capsys, str(file), "--reading", "name_sample=yes")[1].split())
-    assert said.endswith("nodes send and decide the same in all 2 steps")
+    assert said.endswith("nodes send and decide the same in all 1 step")
 
 
 @pytest.mark.slow
