@@ -61,8 +61,8 @@ ORDER = {
     "poqi_traces": "itf shrinking counterfactuals text drawings custom tla",
     "poqi_checker": "safeguards engine symbolic separate_views question poqi_protocol answer",
     "poqi_checker.poqi_protocol": "results assumptions adversary stand_ins all_nodes "
-    "plain_search_in_rounds abstraction ordered_search search_by_views conformance proofs "
-    "search_of_evidence planner analyses",
+    "plain_search_in_rounds abstraction ordered_search search_by_views text_proof conformance "
+    "proofs search_of_evidence planner analyses",
     "poqi_custom": "engine processes network steps properties runs search fuzzing proof effort "
     "saving regression protocol membership examples",
     "poqi_runner": "errors arrays provenance numpy_files votes simulation voting paper",

@@ -1,0 +1,1 @@
+"""The proof of integrity from the text of the rules."""
