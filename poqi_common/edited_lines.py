@@ -46,7 +46,7 @@ class LineWatch:
         """The code of a function -> its edited lines that were not executed."""
         shipped = read_shipped_digests()
         edited = {place.partition(":")[0] for place in edited_rules()}
-        for file, module in _list_modules():
+        for file, module in list_modules():
             if is_watched(file) and (file in edited or file not in shipped):
                 self._add_module(module, shipped[file]["outlines"] if file in shipped else {})
         self.edited = self.list_unreached()
@@ -62,7 +62,7 @@ class LineWatch:
         }
 
     def _add_module(self, module: ModuleType, outlines: dict[str, str]) -> None:
-        for name, function in _list_functions(module):
+        for name, function in list_functions(module):
             is_own = function.__module__ in (module.__name__, "__main__")
             if (is_own or name in outlines) and not source.is_of_python(function):
                 outline = outlines.get(function.__code__.co_qualname) if is_own else None
@@ -134,7 +134,7 @@ class LineWatch:
             yield
 
 
-def _list_modules() -> Iterator[tuple[str, ModuleType]]:
+def list_modules() -> Iterator[tuple[str, ModuleType]]:
     """Yield the imported modules of the core, each with its file."""
     for name, module in list(sys.modules.items()):
         if name.partition(".")[0] == _CORE and module.__name__ == name:
@@ -151,7 +151,7 @@ def _list_members(holder: object, module: ModuleType, prefix: str) -> Iterator[t
             yield from _list_members(member, module, f"{prefix}{name}.")
 
 
-def _list_functions(module: ModuleType) -> Iterator[tuple[str, FunctionType]]:
+def list_functions(module: ModuleType) -> Iterator[tuple[str, FunctionType]]:
     """Yield the functions and methods of a module, also those inside a decorator's wrapper."""
     for name, member in _list_members(module, module, ""):
         found = {id(member): member}
@@ -193,7 +193,7 @@ def name_file(file: str) -> str:
 
 def _list_caches() -> Iterator[Callable[[], None]]:
     """Yield the function that empties each ``lru_cache`` of the core."""
-    for _, module in _list_modules():
+    for _, module in list_modules():
         for _, member in _list_members(module, module, ""):
             if clear := getattr(member, "cache_clear", None):
                 yield clear

@@ -4,19 +4,28 @@ from collections.abc import Iterator, Sequence
 from itertools import groupby
 
 from poqi.checking.scope import Scope
+from poqi.checking.spelling import build_request, chosen_engine, spell_check
 from poqi_checker.budget import STOP_REASONS
 from poqi_checker.poqi_protocol.results.unreached_lines import UnreachedLines
 from poqi_common.edited_lines import SourceLine
 from poqi_common.words import counted
+from poqi_core.properties import EVERY_PROPERTY
+
+_BUILT_IN = {entry.name for entry in EVERY_PROPERTY}
 
 
 def describe_unreached(scope: Scope) -> Iterator[str]:
-    """Yield the note, if there are such lines."""
+    """Yield the note if there are such lines, and another if they have cost a ``holds``."""
     if (unreached := scope.answer.unreached) is not None:
         subject = "this edited line" if len(unreached.lines) == 1 else "these edited lines"
         runs = _describe_runs(scope, unreached)
         places = "".join(f"\n  {place}" for place in _spell_lines(unreached.lines))
         yield f"no run has reached {subject}, in {runs}:{places}"
+        # No command can name a user's own property.
+        if names := [name for name in unreached.withdrawn if name in _BUILT_IN]:
+            request = build_request(scope.profile, scope.question, *names)
+            command = spell_check(request, engine=chosen_engine(scope.question))
+            yield f"this command accepts these bounds:\n  {command}"
 
 
 def list_unreached_fields(scope: Scope) -> dict[str, object]:

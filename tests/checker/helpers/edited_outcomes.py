@@ -1,7 +1,7 @@
 """Edit the outcome of the repaired protocols, and take their steps as proved."""
 
 from poqi_checker.poqi_protocol.conformance import explanation
-from poqi_checker.poqi_protocol.planner import conclusion, proof, termination
+from poqi_checker.poqi_protocol.planner import gate, proof, termination
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.search_of_evidence import walks
 from poqi_core.protocols import outcome_from_evidence
@@ -29,7 +29,7 @@ def take_steps_as_proved(monkeypatch) -> None:
     monkeypatch.setattr(termination, "missed_duty", lambda *_: None)
     monkeypatch.setattr(explanation, "read_rewards", lambda _: False)
     monkeypatch.setattr(RandomRuns, "play", lambda *_: None)
-    monkeypatch.setattr(conclusion, "find_unreached_lines", lambda *_: None)
+    monkeypatch.setattr(gate, "find_unreached_lines", lambda *_: None)
     monkeypatch.setattr(walks, "_WORK", 600)
 
 

@@ -33,7 +33,7 @@ def found(question: Question, exhausted=None, **fields):
 
 
 def holding(name: str, **fields) -> PropertyResult:
-    return PropertyResult(name, Verdict.HOLDS, **fields)
+    return PropertyResult(name, Verdict.HOLDS, **{"covers_open_fields": True} | fields)
 
 
 def verdicts(result) -> str:

@@ -15,12 +15,9 @@ from poqi_checker.budget import Limits
 from poqi_checker.poqi_protocol.planner import common_order
 from poqi_checker.poqi_protocol.results.verdicts import CheckMethod
 from poqi_checker.verdict import Verdict
-from poqi_core.protocols import published
 from poqi_core.readings import PAPER
 from poqi_core.runs.faults_and_networks import NONE
 from tests.changed_cores import run_with
-from tests.checker.helpers.check_command import report
-from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.hidden_flaws import copy_with_announcements, copy_with_borrowed_labels
 from tests.checker.helpers.partial_answers import asked
 from tests.checker.helpers.unsafe_edits import harmless
@@ -90,15 +87,6 @@ def test_a_rule_for_a_slow_model_does_not_pass_by_default(tmp_path) -> None:
     assert (status, "--network asynchronous" in said, "published.py" in said) == (3, True, True)
     assert check("--network", "asynchronous", "--predictions", "?ABA")[0] == 1
     assert check("--network", "rounds")[0] == 0
-
-
-@pytest.mark.slow
-def test_a_line_that_no_network_reaches_keeps_the_holds(monkeypatch) -> None:
-    old = "    own = node.prediction\n"
-    unused = "    if node.config.nodes > 9:\n        return Reason.EARLY\n"
-    edit(monkeypatch, published, "on_preprepare", old, unused + old)
-    answered = report("-n 3 -f 1 --predictions ?AA --views 1 --property agreement")
-    assert (answered["verdict"], len(answered["unreached_lines"])) == ("holds", 1)
 
 
 def test_a_long_search_names_a_smaller_question() -> None:

@@ -19,10 +19,10 @@ from poqi_checker.poqi_protocol.all_nodes.remembered_rules import WentBackError
 from poqi_checker.poqi_protocol.planner.all_cases import occurs_in_a_random_run
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.planner.read_fields import ReadFields
+from poqi_checker.poqi_protocol.planner.search_verdict import judge_search
 from poqi_checker.poqi_protocol.planner.searches import with_true_symmetry
 from poqi_checker.poqi_protocol.results.check_identity import name_task
 from poqi_checker.poqi_protocol.results.saved_cases import CaseFolder
-from poqi_checker.poqi_protocol.results.vacuity import holds
 from poqi_checker.poqi_protocol.results.verdicts import (
     CheckMethod,
     Finding,
@@ -130,8 +130,7 @@ class _Sweep:
         self._cases = list(question.instances())
         self._finished = self._transitions = self._saved_states = 0
         self._violations: dict[str, tuple[Instance, Run]] = {}
-        self._findings: dict[Property, dict[Instance, Status]] = defaultdict(dict)
-        self._places: dict[Instance, str] = {}
+        self._results: dict[Instance, InstanceResult] = {}
         self._reads = ReadFields(question)
         budget.progress = self._tell
 
@@ -212,13 +211,12 @@ class _Sweep:
         return [{name: of[case] for name, of in statuses.items()} | runs for case in varied]
 
     def _take(self, result: InstanceResult, asked: Sequence[Property]) -> None:
-        self._places[result.instance] = result.met.place
+        case = result.instance
+        self._results[case] = result
         for entry in asked:
             finding = result.findings[entry.name]
-            if isinstance(finding, Status):
-                self._findings[entry][result.instance] = finding
-            elif finding.predicted == result.instance.predicted_by_honest:
-                self._violations[entry.name] = result.instance, finding
+            if isinstance(finding, Run) and finding.predicted == case.predicted_by_honest:
+                self._violations[entry.name] = case, finding
 
     def _recall(self, cases: Sequence[Instance]) -> bool:
         """Take the results of a group from the folder; return False if that lacks any of them."""
@@ -239,28 +237,18 @@ class _Sweep:
         return True
 
     def _judge(self, entry: Property) -> PropertyResult:
-        method, findings = CheckMethod.ORDERED, self._findings[entry]
+        method, question = CheckMethod.ORDERED, self._question
         if entry.name in self._violations:
             case, run = self._violations[entry.name]
             run = up_to_ordered_violation(run, entry)
-            return violated(self._question, entry.name, case, run, method, shortest=False)
-        if Status.UNFINISHED in findings.values():
+            return violated(question, entry.name, case, run, method, shortest=False)
+        if any(one.findings[entry.name] is Status.UNFINISHED for one in self._results.values()):
             reason = "the search met a deadlock that no trace in rounds can show"
             return PropertyResult(entry.name, Verdict.UNDETERMINED, method=method, reason=reason)
-        for case, found in findings.items():
-            if found.is_reason:
-                reason = found.explain(self._places[case])
-                return PropertyResult(
-                    entry.name, Verdict.UNDETERMINED, method=method, reason=reason
-                )
-        is_whole = self._finished == len(self._cases)
-        if is_whole and Status.BEYOND not in findings.values():
-            if self._question.edits_published_rules and self._question.has_liars:
-                return PropertyResult(
-                    entry.name, Verdict.UNDETERMINED, method=method, reason=_UNSURE
-                )
-            return holds(entry, findings, method)
-        return PropertyResult(entry.name, Verdict.UNDETERMINED, beyond=is_whole, method=method)
+        result = judge_search(question, entry, self._results, len(self._cases), method)
+        if result and question.edits_published_rules and question.has_liars:
+            return PropertyResult(entry.name, Verdict.UNDETERMINED, method=method, reason=_UNSURE)
+        return result
 
     def _tell(self, states: int, depth: int, frontier: int) -> None:
         if self._report is not None:

@@ -8,16 +8,20 @@ consistent.  The rest is settled by running the outcome on all evidence within t
 from collections.abc import Sequence
 from dataclasses import replace
 
+from poqi_checker.field_watch import FieldReadError
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.planned_evidence import can_plan_evidence, play_evidence
 from poqi_checker.poqi_protocol.conformance.check import partial_outcome
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
-from poqi_checker.poqi_protocol.planner.searches import sweep, with_abstentions
+from poqi_checker.poqi_protocol.planner.read_fields import ReadFields
+from poqi_checker.poqi_protocol.planner.search_verdict import judge_search
+from poqi_checker.poqi_protocol.planner.searches import noting_abstentions, sweep, with_abstentions
 from poqi_checker.poqi_protocol.results.counterexamples import confirm
 from poqi_checker.poqi_protocol.results.vacuity import holds, is_built_in
 from poqi_checker.poqi_protocol.results.verdicts import (
     CheckMethod,
     Finding,
+    InstanceResult,
     PropertyResult,
     Status,
     violated,
@@ -29,7 +33,6 @@ from poqi_checker.poqi_protocol.search_of_evidence.engine import (
 )
 from poqi_checker.poqi_protocol.search_of_evidence.walks import Walk, draw_walks
 from poqi_checker.question import MOST_INSTANCES, Question
-from poqi_checker.verdict import Verdict
 from poqi_core.config import Config
 from poqi_core.properties import Property
 
@@ -124,20 +127,28 @@ def _spare_the_search(
 
 
 def find_ending_in_bounds(question: Question) -> list[PropertyResult]:
-    """Return the kinds of termination that every outcome within the bounds of ``question`` keeps.
+    """Return the verdicts on termination, by the outcome of all evidence within the bounds.
+
+    A property that some outcome does not keep has no verdict here.
 
     Raises:
         ExhaustedError: the budget of the running search is used up.
     """
-    cases, known = with_abstentions(question), KnownOutcomes()
-    kept = list(question.properties) if cases.instances_count <= MOST_INSTANCES else []
-    for instance in cases.instances() if kept else ():
-        found = judge_all_evidence(cases, instance, kept, known)
-        if not (kept := [entry for entry in kept if found.get(entry.name) is Status.HOLDS]):
-            break
-    omits = cases.allows_abstentions and not cases.abstentions
-    method = CheckMethod.OUTCOMES
-    return [
-        PropertyResult(entry.name, Verdict.HOLDS, method=method, omits_abstentions=omits)
-        for entry in kept
-    ]
+    asked, known = with_abstentions(question), KnownOutcomes()
+    if asked.instances_count > MOST_INSTANCES:
+        return []
+    cases, reads = [*asked.instances()], ReadFields(asked)
+    kept, results = list(question.properties), dict[Instance, InstanceResult]()
+    while kept and len(results) < len(cases):
+        case = cases[len(results)]
+        try:
+            with reads.watching(case):
+                found = judge_all_evidence(asked, reads.vary_in(case), kept, known)
+        except FieldReadError as read:
+            reads.take(read)
+            continue
+        kept = [entry for entry in kept if found.get(entry.name) is Status.HOLDS]
+        result = InstanceResult(case, found, frozenset(), 0, 0, None, 0, 0)
+        results[case] = reads.judge(case, result, kept)
+    verdicts = (judge_search(asked, one, results, len(cases), CheckMethod.OUTCOMES) for one in kept)
+    return [*noting_abstentions(asked, verdicts)]

@@ -218,7 +218,8 @@ def _by_counts(answer: PartialAnswer, question: Question, method: CheckMethod) -
     with answer.working_on("computing all outcomes"):
         holding = holding_by_counts(cases, answer.open(question.properties))
     results = noting_abstentions(cases, holding.values())
-    answer.take(replace(result, method=method) for result in results)
+    # The outcome is proved to depend on the labels alone, so no field needs a watch.
+    answer.take(replace(result, method=method, covers_open_fields=True) for result in results)
     _name_searches(answer, question, method)
     if not answer.open(question.properties):
         answer.note_cases(cases.instances_count)

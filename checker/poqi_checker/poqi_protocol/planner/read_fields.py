@@ -94,7 +94,7 @@ class ReadFields:
         self, case: Instance, result: InstanceResult, properties: Sequence[Property]
     ) -> InstanceResult:
         """Return the ``result`` of ``case``, without a ``holds`` that other values may refute."""
-        result = replace(result, instance=case)
+        result = replace(result, instance=case, is_watched=True)
         if (gap := self.find_gap(case)) is None:
             return result
         status, place = gap

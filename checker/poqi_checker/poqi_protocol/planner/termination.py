@@ -140,13 +140,13 @@ class _Termination:
                 self._proved = []
                 if self._partial is None or not self._partial.is_confirmed:
                     raise self._runs.error
-        is_open = len(self._proved) < len(question.properties)
+        is_open = sum(map(bool, self._proved)) < len(question.properties)
         if is_open and not should_stop(self._limits, self._missed):
             self._runs.aim = None if self._missed is None else Aim.of(self._missed)
             self._play(effort.usual_runs)
 
     def _judge_outcomes(self) -> list[PropertyResult]:
-        """Return the properties that hold since each outcome ends its sample."""
+        """Return the verdicts of the properties for which each outcome ends its sample."""
         question, config = self._question, self._question.config
         if not has_other_outcome(config):
             # An outcome does not depend on the sample, so one sample stands for all.
@@ -190,7 +190,7 @@ class _Termination:
             return violated(self._question, name, instance, run, method, shortest=False)
         for proved in self._proved:
             if proved.name == name:
-                return replace(proved, reason=ASSUMPTION)
+                return replace(proved, reason=ASSUMPTION) if proved else proved
         played = self._runs.played
         tried = f"no violation in {counted(played, 'random run')}" if played else None
         cited = self._obstacles.get(entry)

@@ -339,4 +339,5 @@ def _restore(
         views,
         by_sets=frozenset(saved.by_sets),
         met=RulesMet(saved.taken_lines),
+        is_watched=True,  # A case is saved after the watch has judged it.
     )

@@ -75,9 +75,11 @@ class UnreachedLines(NamedTuple):
         random_runs: the random runs that were played to their end.
         is_searched: True if the steps of the search behind the ``holds`` have counted too.
         stopped_by: the limit that ended these runs; None if none did.
+        withdrawn: the properties that lack a ``holds`` for them, as a bound is only a default.
     """
 
     lines: tuple[SourceLine, ...]
     random_runs: int
     is_searched: bool = False
     stopped_by: Resource | None = None
+    withdrawn: tuple[str, ...] = ()

@@ -13,6 +13,9 @@ neither a stand-in nor what one stands for.  A call cannot be looked at, nor wha
 compared with classes for which nothing stands in.
 
 A rule may catch an exception, but none that a stand-in may have caused.
+
+Every search also loses the identity of equal values, so :func:`find_test_of_identity` makes that
+part of the scan for all of them.
 """
 
 import ast
@@ -20,22 +23,29 @@ import builtins
 import dis
 import operator
 import sys
-from collections.abc import Callable, Collection, Iterator, Mapping
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from enum import Enum
 from functools import partial
+from itertools import pairwise
 from traceback import walk_tb
 from types import CellType, CodeType, FrameType, FunctionType, ModuleType
 from typing import NamedTuple, NoReturn, cast
 
+from poqi_checker.poqi_protocol.results.code_digest import CodeDigest, is_of_user
 from poqi_checker.poqi_protocol.results.unreached_lines import watch_edited_lines
 from poqi_checker.poqi_protocol.results.verdicts import Status
 from poqi_common import source
-from poqi_common.core_edits import edited_rules, read_shipped_digests
+from poqi_common.core_edits import edited_rules, is_run_by, read_shipped_digests
 from poqi_common.edited_lines import Follower, LineWatch, name_file
 from poqi_core.node.node_in_step import Node
+from poqi_core.node.state import initial
+from poqi_core.protocols.running_timers import running_timers
+from poqi_core.step import step
 
-_TELLING = (type, id, operator.is_, operator.is_not, eval, exec, BaseException)
+_OF_IDENTITY = id, operator.is_, operator.is_not
+_IDENTITY_NAMES = {one.__name__ for one in _OF_IDENTITY}
+_TELLING = (type, *_OF_IDENTITY, eval, exec, BaseException)
 """What tells two objects apart without asking them, runs hidden code, or catches a refusal."""
 _TELLING_NAMES = {one.__name__ for one in _TELLING}
 _INLINE = "<genexpr>"
@@ -172,7 +182,7 @@ class RuleWatch:
         except source.UnsupportedError:
             lines, arguments, identities = _scan_bytecode(code), {}, []
         else:
-            scan = _Scan(definition, frame, self._imitated)
+            scan = _Scan(definition, code, frame.f_globals, self._imitated)
             lines, arguments, identities = (
                 scan.list_telling_lines(),
                 scan.arguments,
@@ -214,6 +224,35 @@ class RuleWatch:
                     return False
         # The search builds states and logs anew, so even a real one may have lost its identity.
         return len(kinds) < 2 or any(issubclass(one, (*self._stand_ins, tuple)) for one in kinds)
+
+
+def find_test_of_identity(agree_on: str) -> str | None:
+    """Return the first place at which an edited rule of a protocol uses ``id``, or ``is``.
+
+    ``is`` passes only beside None, a truth value, a member of an enum or a class.  The rules are
+    all of the user's functions that a node can reach, in whatever module, whether or not they run.
+    """
+    reached, shipped = CodeDigest(is_of_user), _list_shipped()
+    reached.add((step, initial, running_timers))
+    places = []
+    for function in reached.objects:
+        if not (isinstance(function, FunctionType) and has_own_rules(function.__globals__)):
+            continue
+        code = function.__code__
+        file, name = _locate(code)
+        is_run = is_run_by(file.removeprefix("poqi_core/"), agree_on)
+        if is_run and (file, name) not in shipped and not source.is_generated(function):
+            places += [(file, line) for line in _list_identity_lines(function)]
+    return "{}, line {}".format(*min(places)) if places else None
+
+
+def _list_identity_lines(function: FunctionType) -> Iterable[int]:
+    code = function.__code__
+    try:
+        definition = source.definition_of(function)
+    except source.UnsupportedError:
+        return _scan_bytecode(code, _IDENTITY_NAMES, ("IS_OP",))
+    return _Scan(definition, code, function.__globals__).list_identity_lines()
 
 
 def has_own_rules(names: Mapping[str, object]) -> bool:
@@ -267,17 +306,22 @@ def _refuse_line(code: CodeType, line: int) -> NoReturn:
     raise UnsupportedError(Status.TELLS_STAND_IN, _name_place(code, line))
 
 
-def _scan_bytecode(code: CodeType) -> Iterator[int]:
-    """Yield the lines that may tell a stand-in, in a function whose source is gone."""
+def _scan_bytecode(
+    code: CodeType,
+    names: Collection[str] = _TELLING_NAMES,
+    operations: Collection[str] = ("IS_OP", "PUSH_EXC_INFO"),
+) -> Iterator[int]:
+    """Yield the lines with these ``names`` or ``operations``, for a function without source."""
     for part in code, *source.nested_code(code):
         for one in dis.get_instructions(part):
-            is_named = one.opcode in dis.hasname and one.argval in _TELLING_NAMES
-            if is_named or one.opname in ("IS_OP", "PUSH_EXC_INFO"):
+            is_named = one.opcode in dis.hasname and one.argval in names
+            is_own_number = (one.opname, one.argval) == ("LOAD_ATTR", "id")  # As in ``node.id``.
+            if (is_named and not is_own_number) or one.opname in operations:
                 yield (one.positions and one.positions.lineno) or code.co_firstlineno
 
 
 class _Scan:
-    """The scan of one function, which is being called in ``frame``.
+    """The scan of one function, with its ``code`` and its global ``names``.
 
     Attributes:
         arguments: name -> line, for each argument whose type is asked.  Each call must check them.
@@ -285,23 +329,26 @@ class _Scan:
     """
 
     def __init__(
-        self, definition: source.Definition, frame: FrameType, imitated: Collection[type]
+        self,
+        definition: source.Definition,
+        code: CodeType,
+        names: Mapping[str, object],
+        imitated: Collection[type] = (),
     ) -> None:
         self.arguments: dict[str, int] = {}
         self.identities: list[_Identity] = []
         self._imitated = imitated
         self._parts = [*ast.walk(definition)]
         self._parents = {one: part for part in self._parts for one in ast.iter_child_nodes(part)}
-        code = frame.f_code
         codes = code, *source.nested_code(code)
         own = {name for one in codes for name in one.co_varnames + one.co_cellvars}
-        self._names = vars(builtins) | frame.f_globals | dict.fromkeys(own, _UNRESOLVED)
+        self._names = vars(builtins) | dict(names) | dict.fromkeys(own, _UNRESOLVED)
         self._names |= dict.fromkeys(code.co_freevars, _UNRESOLVED)
         stored = {
-            step.argval
+            instruction.argval
             for one in codes
-            for step in dis.get_instructions(one)
-            if step.opname.startswith("STORE_")
+            for instruction in dis.get_instructions(one)
+            if instruction.opname.startswith("STORE_")
         }
         stored |= {name for both in stored if isinstance(both, tuple) for name in both}
         inner = {name for one in codes[1:] for name in one.co_varnames + one.co_cellvars}
@@ -314,6 +361,24 @@ class _Scan:
         """Yield each line that could tell a stand-in from what it stands for."""
         return iter([getattr(part, "lineno", 0) for part in self._parts if self._tells(part)])
 
+    def list_identity_lines(self) -> list[int]:
+        """Return each line that could tell two equal values apart by their identity."""
+        return [getattr(part, "lineno", 0) for part in self._parts if self._asks_identity(part)]
+
+    def _asks_identity(self, part: ast.AST) -> bool:
+        match part:
+            case ast.Compare():
+                return any(not any(map(self._is_unique, sides)) for sides in _list_is(part))
+            case ast.alias(name) | ast.Attribute(_, ("is_" | "is_not") as name):
+                return name in _IDENTITY_NAMES
+            case ast.Name() | ast.Attribute():
+                return any(self._resolve_callee(part) is one for one in _OF_IDENTITY)
+        return False
+
+    def _resolve_callee(self, part: ast.AST) -> object:
+        value = self._resolve(part)
+        return value.func if isinstance(value, partial) else value
+
     def _list_assigned(self, name: str) -> list[ast.expr | None]:
         """Return the values that a variable is given; None for each that is not plain to see."""
         stores = (one for one in self._parts if isinstance(one, ast.Name) and one.id == name)
@@ -322,11 +387,8 @@ class _Scan:
 
     def _tells(self, part: ast.AST) -> bool:
         match part:
-            case ast.Compare(left, comparisons, others):
-                return any(
-                    isinstance(how, ast.Is | ast.IsNot) and not self._is_harmless_is(sides)
-                    for how, *sides in zip(comparisons, [left, *others], others, strict=False)
-                )
+            case ast.Compare():
+                return not all(map(self._is_harmless_is, _list_is(part)))
             case ast.ExceptHandler(None):
                 return True
             case ast.Try(finalbody=last):  # To leave that block drops the refusal.
@@ -339,14 +401,13 @@ class _Scan:
             case ast.Attribute(_, "is_" | "is_not"):
                 return True
             case ast.Name() | ast.Attribute():
-                value = self._resolve(part)
-                value = value.func if isinstance(value, partial) else value
+                value = self._resolve_callee(part)
                 if value is type:
                     return not self._is_harmless_type(self._parents[part])
                 return any(value is one for one in _TELLING)
         return False
 
-    def _is_harmless_is(self, sides: list[ast.expr]) -> bool:
+    def _is_harmless_is(self, sides: Sequence[ast.expr]) -> bool:
         if any(map(self._is_unique, sides)):
             return True
         # To look at a name reads no field of a state.
@@ -425,6 +486,13 @@ class _Scan:
                     with suppress(AttributeError):
                         return getattr(holder, name)
         return _UNRESOLVED
+
+
+def _list_is(part: ast.Compare) -> Iterator[Sequence[ast.expr]]:
+    """Yield the two sides of each ``is`` or ``is not`` in a chain of comparisons."""
+    for how, sides in zip(part.ops, pairwise([part.left, *part.comparators]), strict=True):
+        if isinstance(how, ast.Is | ast.IsNot):
+            yield sides
 
 
 def _is_message(part: ast.expr | None) -> bool:
