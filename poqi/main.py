@@ -14,8 +14,10 @@ from types import FrameType
 from poqi.command_line.errors import INTERRUPTED, failure
 from poqi.command_line.rule_prints import send_prints_of_rules_to_stderr
 from poqi_common.errors import COMMAND, IN_COMMAND, Exit
+from poqi_common.public_calls import public_call
 
 
+@public_call()
 def main(arguments: Sequence[str]) -> int:
     """Run a command, and return its exit status.
 

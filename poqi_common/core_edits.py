@@ -12,32 +12,26 @@ core, and then makes it the shipped one (:mod:`poqi_common.shipping`)::
     python -m poqi_common.core_edits
 """
 
-import dataclasses
-import gc
 import json
-import os
 import sys
-import threading
-from collections.abc import Iterable, Iterator, Sequence
-from contextlib import suppress
-from functools import cache
+from collections.abc import Iterator, Sequence
+from functools import lru_cache
 from importlib import import_module
 from importlib.resources import files
-from itertools import chain, compress
-from operator import is_not
+from itertools import chain
 from pathlib import Path
-from types import FunctionType, ModuleType
+from types import CodeType, FunctionType, ModuleType
 from typing import TypedDict
 
 from poqi_common import source
 from poqi_common.fingerprint import Fingerprint, name_of
+from poqi_common.public_calls import once_in_a_call
 from poqi_common.syntax_digests import (
     OUTSIDE_FUNCTIONS,
     digest_syntax,
     digest_text,
     outline_module,
 )
-from poqi_common.watching_members import unwatched_member
 from poqi_common.words import first_of
 
 DIGESTS_FILE = "shipped_core.json"
@@ -84,9 +78,9 @@ def edited_rules(agree_on: str | None = None) -> tuple[str, ...]:
     """Return the places at which the core differs from the shipped one, in alphabetical order.
 
     With the reading ``agree_on`` of a protocol, the files that only others run are left out.  The
-    core is compared once, and again only after one of its objects was replaced.
+    core is compared afresh in each public call (:mod:`poqi_common.public_calls`).
     """
-    return tuple(edit for edit in _compare_present_core().edits if is_run_by(edit, agree_on))
+    return tuple(edit for edit in once_in_a_call(_compare_core) if is_run_by(edit, agree_on))
 
 
 def digest_edits(agree_on: str | None = None) -> str:
@@ -94,7 +88,7 @@ def digest_edits(agree_on: str | None = None) -> str:
 
     It covers the text of the files, and so not what is replaced in memory.
     """
-    edits = _compare_present_core().edits
+    edits = once_in_a_call(_compare_core)
     own = [(place, digest) for place, digest in edits.items() if is_run_by(place, agree_on)]
     return digest_text(repr(own)) if own else ""
 
@@ -164,101 +158,46 @@ def find_outdated_imports() -> set[str]:
     }
 
 
-class _Comparison:
-    """The edits of the core, and the objects that it consisted of when they were found."""
-
-    def __init__(self) -> None:
-        self._collections: list[Iterable[object]] = []
-        self._holders: list[object] = []
-        shipped = read_shipped_digests()
-        modules = {file: _import_file(file) for file in shipped}
-        outdated = find_outdated_imports()
-        edits = dict[str, str]()
-        for file, module in modules.items():
-            if module is None or module.__name__ in outdated:
-                edits[file] = ""
-            if module and (parts := [*self._find_edited_parts(module, shipped[file])]):
-                syntax = digest_syntax(source.module_source(vars(module)))
-                for part in parts:
-                    edits[f"{file}:{part}" if part else file] = syntax.get(part, "")
-        self.edits = dict(sorted(edits.items()))
-        """The place of each edit -> the digest of its syntax."""
-        self._contents = list(map(unwatched_member, self._read_contents()))
-
-    def is_current(self) -> bool:
-        """Return whether the core still consists of the same objects."""
-        contents = self._read_contents()
-        if len(contents) != len(self._contents):
-            return False
-        changed = compress(
-            zip(contents, self._contents, strict=True),
-            map(is_not, contents, self._contents, strict=False),
-        )
-        return all(unwatched_member(now) is before for now, before in changed)
-
-    def _read_contents(self) -> list[object]:
-        # The referents of a function are its code and defaults; those of a record, its fields.
-        return [*chain.from_iterable(self._collections), *gc.get_referents(*self._holders)]
-
-    def _find_edited_parts(self, module: ModuleType, shipped: _ModuleDigests) -> Iterator[str]:
+def _compare_core() -> dict[str, str]:
+    """Return the place of each edit, in alphabetical order, with the digest of its syntax."""
+    shipped = read_shipped_digests()
+    modules = {file: _import_file(file) for file in shipped}
+    outdated = find_outdated_imports()
+    edits = dict[str, str]()
+    for file, module in modules.items():
+        if module is None or module.__name__ in outdated:
+            edits[file] = ""
+        if module is None:
+            continue
         text = source.module_source(vars(module))
-        if digest_text(text) != shipped["text"]:
-            differences = digest_syntax(text).items() ^ shipped["syntax"].items()
-            yield from (part for part, _ in differences)
-        members = _ModuleFingerprint(module)
-        if digest_text(members.digest) != shipped["objects"]:
-            yield OUTSIDE_FUNCTIONS
-        stored = set(source.stored_code(vars(module)))
-        for function in members.opened:
-            if isinstance(function, FunctionType):
-                code = function.__code__
-                if code not in stored and not source.is_compiled_from(code, text):
-                    part = code.co_qualname.partition(".<locals>")[0]
-                    yield part if part in shipped["syntax"] else OUTSIDE_FUNCTIONS
-        for value in (module, *members.objects):
-            self._watch(value, module)
-
-    def _watch(self, value: object, module: ModuleType) -> None:
-        """Let :meth:`is_current` see a change in ``value``, which was found in ``module``."""
-        if value is module:
-            self._watch(vars(module), module)
-        elif isinstance(value, dict):
-            self._collections += value.keys(), value.values()
-        elif isinstance(value, type):
-            if value.__module__ == module.__name__:
-                self._collections.append(vars(value).values())
-                with suppress(NameError):  # A hint has a name that only a type checker imports.
-                    self._watch(getattr(value, "__annotations__", None), module)
-                self._holders += value, value.__new__, getattr(value, "__init__")  # noqa: B009
-        elif isinstance(value, FunctionType):
-            self._holders += value, value.__kwdefaults__, *(value.__closure__ or ())
-        elif isinstance(value, list) or dataclasses.is_dataclass(value):
-            self._holders.append(value)
+        for part in _find_edited_parts(module, text, shipped[file]):
+            edits[f"{file}:{part}" if part else file] = _digest_syntax(text).get(part, "")
+    return dict(sorted(edits.items()))
 
 
-@cache
-def _compare_core() -> _Comparison:
-    return _Comparison()
+def _find_edited_parts(module: ModuleType, text: str, shipped: _ModuleDigests) -> Iterator[str]:
+    if digest_text(text) != shipped["text"]:
+        differences = _digest_syntax(text).items() ^ shipped["syntax"].items()
+        yield from (part for part, _ in differences)
+    members = _ModuleFingerprint(module)
+    if digest_text(members.digest) != shipped["objects"]:
+        yield OUTSIDE_FUNCTIONS
+    stored = _read_stored_code(module, text)
+    for function in members.opened:
+        if isinstance(function, FunctionType):
+            code = function.__code__
+            if code not in stored and not source.is_compiled_from(code, text):
+                part = code.co_qualname.partition(".<locals>")[0]
+                yield part if part in shipped["syntax"] else OUTSIDE_FUNCTIONS
 
 
-def _compare_present_core() -> _Comparison:
-    with _comparing:
-        if not _compare_core().is_current():
-            _compare_core.cache_clear()
-        return _compare_core()
+_digest_syntax = lru_cache(digest_syntax)
 
 
-_comparing = threading.RLock()
-"""Lets one thread compare the core, while the others wait for its result."""
-
-
-def _renew_lock() -> None:
-    global _comparing
-    _comparing = threading.RLock()
-
-
-if hasattr(os, "register_at_fork"):  # The thread that holds the lock does not exist in a child.
-    os.register_at_fork(after_in_child=_renew_lock)
+@lru_cache
+def _read_stored_code(module: ModuleType, text: str) -> frozenset[CodeType]:
+    """Return the code that Python has stored for ``text``, which is the module's source now."""
+    return frozenset(source.stored_code(vars(module)))
 
 
 class _ModuleFingerprint(Fingerprint):

@@ -20,6 +20,7 @@ from poqi.evaluating.given_truth import Truth
 from poqi.evaluating.report import list_bundled_classes, vote_without_liars
 from poqi.evaluating.requests import CertifyRequest, RobustnessRequest, WitnessRequest
 from poqi.evaluating.source import AnswerOptions, build_source, list_names
+from poqi_common.public_calls import public_call
 from poqi_common.words import counted, joined, percent_at_least
 from poqi_ensembles.agreement.export import Results, save
 from poqi_ensembles.findings.findings import VoteFindings
@@ -157,6 +158,7 @@ class Certification:
         return "\n".join([self._answer().sentence, *([match.describe()] if match else [])])
 
 
+@public_call()
 def certify(
     answers: Networks | None = None,
     truth: Truth = None,
@@ -249,6 +251,7 @@ def certify(
     )
 
 
+@public_call()
 def witness(
     answers: Networks | None = None,
     truth: Truth = None,
@@ -311,6 +314,7 @@ def witness(
         return witnesses.of(witnesses.number_of(request.sample), request.damage)
 
 
+@public_call()
 def robustness(
     answers: Networks | None = None,
     truth: Truth = None,

@@ -18,6 +18,7 @@ from poqi.experimenting.request import (
     list_items,
 )
 from poqi.experimenting.worst_liars import spell_given_source
+from poqi_common.public_calls import public_call
 from poqi_ensembles.experiments.inside import RuleInside
 from poqi_ensembles.experiments.result import Experiment
 from poqi_ensembles.kinds.classes.numbering import GivenClasses
@@ -31,6 +32,7 @@ type GivenAttack = str | type[Attack] | Callable[[Floats, list[int]], ArrayLike]
 type GivenLiars = int | str | Iterable[int | str | Iterable[int | str]]
 
 
+@public_call()
 def experiment(
     answers: Networks | None = None,
     truth: Truth = None,

@@ -27,6 +27,7 @@ from poqi_common.arguments import spell_argument
 from poqi_common.core_edits import edited_rules, have_same_rules
 from poqi_common.errors import IN_COMMAND, CommandError, Exit
 from poqi_common.progress import environment_of_part
+from poqi_common.public_calls import public_call
 from poqi_common.words import first_of
 from poqi_core.version import __version__
 from poqi_ensembles.experiments.design import Design, Titled, methods_of
@@ -183,6 +184,7 @@ def _describe_end(status: int) -> str:
     return f"was killed, perhaps for lack of memory; lower {spell_argument('workers')} to use less"
 
 
+@public_call()
 def _serve(job: _Job) -> tuple[CoreResults, list[str]] | Exception:
     """Return the results and the warnings, or an error of which the core is not the cause."""
     IN_COMMAND.set(job.is_in_command)

@@ -12,6 +12,7 @@ from html import escape
 from itertools import groupby, islice
 from typing import Any, NamedTuple
 
+from poqi_common.public_calls import public_call
 from poqi_common.words import counted
 from poqi_traces.drawings.diagram import as_html
 from poqi_traces.drawings.page import page
@@ -138,6 +139,7 @@ class Pages:
             raise ValueError(f"it has more than {MOST_CHOICES} choices")
         return [self._position(chosen[:length]) for length in range(1, len(chosen) + 1)]
 
+    @public_call()
     def file(self, chosen: Choices) -> str:
         """Return the content of a trace file with the run that the user has chosen.
 
@@ -149,6 +151,7 @@ class Pages:
             raise ValueError("no initial state is chosen")
         return position.with_run(position.beginning.file)
 
+    @public_call()
     def html(self, chosen: Choices, search: str = "") -> str:
         """Return the page on which the user chooses the next step.
 

@@ -8,7 +8,6 @@ import re
 import shutil
 import subprocess
 import sys
-import threading
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
 from functools import partial
@@ -20,6 +19,7 @@ import pytest
 import poqi_core
 from poqi_common import core_edits, source
 from poqi_common.core_edits import digest_core, edited_rules
+from poqi_common.public_calls import public_call
 from poqi_core import HARDENED, PROFILES, Config
 from poqi_core.messages import valid_evidence
 from poqi_core.node import state
@@ -28,8 +28,11 @@ from tests.checker.helpers.edited_functions import edit
 
 RULES = "protocols/rules.py"
 
+pytestmark = pytest.mark.usefixtures("compared_afresh")
 
-def test_the_core_is_the_shipped_one_and_is_compared_once(monkeypatch) -> None:
+
+@public_call()
+def test_the_core_is_the_shipped_one_and_is_compared_once_in_a_call(monkeypatch) -> None:
     assert edited_rules() == (), "expected while you try an edit; see docs/contributing/shipping.md"
     monkeypatch.setattr(source, "module_source", None)
     assert edited_rules() == ()
@@ -72,9 +75,7 @@ def test_a_file_counts_by_its_syntax(old, new, places, monkeypatch) -> None:
         edited = text.replace(old, new, 1)
         patch.setattr(source, "module_source", lambda m: edited if m is vars(rules) else read(m))
         patch.setattr(source, "stored_code", lambda m: code if m is vars(rules) else load(m))
-        core_edits._compare_core.cache_clear()
         edits = edited_rules()
-        core_edits._compare_core.cache_clear()
     assert edits == tuple(RULES + place for place in places)
 
 
@@ -225,23 +226,10 @@ def test_a_module_that_cannot_be_imported_is_an_edit(site: Path) -> None:
     assert not is_shipped_in(site)
 
 
-def test_threads_that_ask_at_once_share_one_comparison(monkeypatch) -> None:
-    """The first thread waits within its comparison, until a second one has had time to begin."""
-    read, begun, second = core_edits.read_shipped_digests, [], threading.Event()
-
-    def read_slowly():
-        begun.append(threading.current_thread())
-        if len(begun) > 1:
-            second.set()
-        second.wait(0.2)
-        return read()
-
-    monkeypatch.setattr(core_edits, "read_shipped_digests", read_slowly)
+def test_threads_that_ask_at_once_get_the_same_answer(monkeypatch) -> None:
     monkeypatch.setattr(rules, "EARNED", 2)
-    core_edits._compare_core.cache_clear()
-    with ThreadPoolExecutor(5) as threads:
-        answers = list(threads.map(edited_rules, [None] * 5))
-    assert (len(begun), answers) == (1, [(RULES,)] * 5)
+    with ThreadPoolExecutor(2) as threads:
+        assert list(threads.map(edited_rules, [None] * 2)) == [(RULES,)] * 2
 
 
 def test_a_class_may_get_a_member_while_it_is_examined() -> None:

@@ -11,6 +11,7 @@ is relayed in its name counts as signed by the primary, even if another faulty n
 from collections.abc import Iterator
 from typing import NamedTuple
 
+from poqi_common.public_calls import public_call
 from poqi_core.messages.events import Received
 from poqi_core.messages.message_types import Endorsement, Message, Prepare
 from poqi_core.messages.quoted_signatures import quoted
@@ -48,6 +49,7 @@ class Accusation(NamedTuple):
     """One message that no honest node sends, or two messages that contradict each other."""
 
 
+@public_call()
 def blame(trace: Trace) -> tuple[Accusation, ...]:
     """Return every accusation that the messages in ``trace`` prove, sorted by node.
 
@@ -93,6 +95,7 @@ def accuse_running_node(run: Run, signed: SignedMessages) -> Conviction | None:
     return next((one for one in convictions(run.config, signed) if one.node not in liars), None)
 
 
+@public_call()
 def unproved(trace: Trace) -> dict[int, str]:
     """Return a mapping from each unaccused faulty node to the reason why nothing is proved."""
     run, accused = trace.run, {accusation.node for accusation in blame(trace)}

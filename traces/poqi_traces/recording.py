@@ -4,6 +4,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 
 from poqi_common.core_edits import digest_edits, edited_rules
+from poqi_common.public_calls import public_call
 from poqi_common.words import counted
 from poqi_core.properties import IN_TRACES, Property, property_named
 from poqi_core.runs.possible_events import DepartureError, ExecutedStep
@@ -20,6 +21,7 @@ from poqi_traces.poqi_run import PoqiRun, RecordedStep
 from poqi_traces.trace import Breach, Origin, Trace, TraceError
 
 
+@public_call()
 def record(
     run: Run,
     property_name: str | Property | None,
@@ -68,6 +70,7 @@ def record(
 
 
 @blaming_outcome()
+@public_call()
 def replay(
     trace: Trace,
     *,

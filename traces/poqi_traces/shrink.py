@@ -16,6 +16,7 @@ from operator import eq, is_
 from typing import NamedTuple, Protocol, Self
 
 from poqi_common.interrupt import interrupted
+from poqi_common.public_calls import public_call
 from poqi_core.messages.prediction import ABSTAINS, Label
 from poqi_core.properties import Property
 from poqi_core.runs.run import Delivery, Run
@@ -255,6 +256,7 @@ class RunShrinker:
         """The best run so far, also if an exception has ended the search."""
         return _run_of(self._best)
 
+    @public_call()
     def shrink(self) -> None:
         """Try changes until none helps.  Single steps come last, when no larger change helps.
 

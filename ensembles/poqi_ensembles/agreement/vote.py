@@ -8,6 +8,7 @@ import numpy as np
 
 from poqi_common.arguments import spell_either
 from poqi_common.core_edits import describe_edits, edited_rules
+from poqi_common.public_calls import public_call
 from poqi_core import Config
 from poqi_core.history import Entry
 from poqi_core.messages.prediction import ABSTAINS
@@ -63,6 +64,7 @@ class _Histories(Mapping[int, tuple[Entry, ...]]):
         return repr(dict(self))
 
 
+@public_call()
 def vote_on(answers: NodeAnswers, rules: Rules) -> Agreement:
     """Let models vote on an answer for each sample.
 

@@ -11,6 +11,7 @@ from hashlib import sha256
 from html import escape
 
 from poqi_common.file_kinds import MARK
+from poqi_common.public_calls import public_call
 from poqi_core.history import Record
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_traces.counterfactuals.needed_faults import cause_of
@@ -39,6 +40,7 @@ _MOVE = """\
 <button type="button" id="on">Next →</button></nav>"""
 
 
+@public_call()
 def html(trace: Trace, *, everything: bool = False) -> str:
     """Write ``trace`` as a self-contained HTML page.
 

@@ -10,6 +10,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import NamedTuple
 
+from poqi_common.public_calls import public_call
 from poqi_common.words import counted
 from poqi_core.messages.events import Crash, Received, Sample
 from poqi_core.node.step_outputs import Conflicted, Decided, Rejected, Undecided
@@ -80,6 +81,7 @@ class _Mark(NamedTuple):
         return self.sender is not None and self.sending is None
 
 
+@public_call()
 def svg(trace: Trace, *, everything: bool = False) -> str:
     """Draw ``trace`` as a self-contained SVG document: a slide with the steps that matter.
 

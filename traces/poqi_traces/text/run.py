@@ -10,6 +10,7 @@ import textwrap
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple
 
+from poqi_common.public_calls import public_call
 from poqi_common.terminal import SCREEN_ROWS
 from poqi_common.words import briefly, counted, first_of
 from poqi_core.history import Record
@@ -293,6 +294,7 @@ def steps_in_letters(trace: Trace, executed_steps: Sequence[ExecutedStep]) -> tu
     )
 
 
+@public_call()
 def story(trace: Trace) -> tuple[Step, ...]:
     """Describe every step of ``trace``.
 
@@ -302,6 +304,7 @@ def story(trace: Trace) -> tuple[Step, ...]:
     return steps_in_letters(executed.trace, executed.steps)
 
 
+@public_call()
 def show(
     trace: Trace,
     *,

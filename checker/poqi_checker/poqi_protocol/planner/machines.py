@@ -40,6 +40,7 @@ from poqi_checker.progress import WorkerProgress
 from poqi_checker.question import Question
 from poqi_common.interrupt import interrupted
 from poqi_common.parallel import Failure, result_of
+from poqi_common.public_calls import public_call
 from poqi_common.resources import affordable_mebibytes, cores, occupied_kibibytes, share_of_memory
 from poqi_traces.itf.codec import Json
 
@@ -396,6 +397,7 @@ def _refuse_other_code(of_worker: Mapping[str, Json], of_check: Mapping[str, Jso
         )
 
 
+@public_call()
 def _search_chunk(task: _Task, pickled: bytes, seconds: float | None, states: int | None) -> bytes:
     """Return the pickled outcome of a chunk; executors mangle some errors, and some tuples."""
     started, sharers = time.monotonic(), min(task.workers, cores())
