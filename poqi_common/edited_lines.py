@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING, NamedTuple
 
 from poqi_common import source
 from poqi_common.core_edits import edited_rules, read_shipped_digests
+from poqi_common.public_calls import list_caches_of_core
 from poqi_common.syntax_digests import find_new_statements, outline_function, read_outline
 from poqi_common.tracing import tracing_calls
 
@@ -53,7 +54,7 @@ class LineWatch:
         """All edited lines, in order."""
         self._done: set[int] = set()
         """The identities of the code whose calls are of no more interest."""
-        self._caches = list(_list_caches())
+        self._caches = list(list_caches_of_core())
         # To hash a code object takes long, and the tracer sees every call.
         self._left_by_id = {
             id(part): lines
@@ -189,11 +190,3 @@ def name_file(file: str) -> str:
     folder = Path(sys.modules[_CORE].__path__[0])
     is_inside = Path(file).is_relative_to(folder)
     return f"{_CORE}/{Path(file).relative_to(folder).as_posix()}" if is_inside else file
-
-
-def _list_caches() -> Iterator[Callable[[], None]]:
-    """Yield the function that empties each ``lru_cache`` of the core."""
-    for _, module in list_modules():
-        for _, member in _list_members(module, module, ""):
-            if clear := getattr(member, "cache_clear", None):
-                yield clear

@@ -39,10 +39,16 @@ def once_in_a_call[Result](find: Callable[[], Result]) -> Result:
 
 def empty_caches_of_core() -> None:
     """Empty each ``lru_cache`` of the core, since it can hold results of other rules."""
+    for empty_cache in list_caches_of_core():
+        empty_cache()
+
+
+def list_caches_of_core() -> Iterator[Callable[[], None]]:
+    """Yield the function that empties each ``lru_cache`` in the imported modules of the core."""
     for name, module in list(sys.modules.items()):
         if name.startswith("poqi_core.") and module is not None:
             members = list(vars(module).values())
             classes = (one for one in members if isinstance(one, type) and one.__module__ == name)
             for member in members + [part for one in classes for part in list(vars(one).values())]:
                 if hasattr(type(member), "cache_clear"):
-                    member.cache_clear()
+                    yield member.cache_clear

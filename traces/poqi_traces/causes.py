@@ -112,7 +112,7 @@ def steps_behind_violation(trace: Trace, executed_steps: Sequence[ExecutedStep])
         if entry.of_signed is not None or shown != Record():
             last[step.delivery.node] = index
     past: set[int] = set()
-    wanted = [last[node] for node in trace.breach.nodes if node in last]
+    wanted = [last[node] for node in trace.violation.nodes if node in last]
     every = causes(executed_steps, trace.run.network)
     while wanted:
         index = wanted.pop()
