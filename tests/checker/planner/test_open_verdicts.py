@@ -4,12 +4,14 @@ from poqi_checker.poqi_protocol.planner.termination import by_duties
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
 from poqi_checker.progress import Progress, SearchProgress
 from poqi_checker.verdict import Verdict
+from poqi_common.progress import progress_times
 from poqi_core.readings import HARDENED
 from poqi_core.runs.faults_and_networks import PARTIALLY_SYNCHRONOUS
 from tests.checker.helpers.partial_answers import STEP, asked, begun
 
 
 def test_a_notice_is_printed_once_while_the_search_goes_on(capsys) -> None:
+    progress_times.begin()  # Otherwise earlier tests can have made a line of progress due.
     with SearchProgress() as progress:
         for notice in "", "node 0 errs", "node 0 errs", "":
             progress.report(Progress(0, 1, 0, 0, 0, 0, notice=notice))

@@ -26,6 +26,7 @@ from poqi_traces.common_order import find_disorder
 from poqi_traces.itf.file import from_text
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked, begun, holding
+from tests.checker.helpers.unsafe_edits import harmless
 from tests.soaking import scaled
 
 SYNCHRONOUS = PROFILES["synchronous"]
@@ -321,3 +322,20 @@ def test_the_number_of_runs_grows_with_the_search() -> None:
     small, one_case, whole = (Effort(question).runs_with_copies for question in questions)
     assert 0 < small < one_case < whole
     assert Effort(asked(), Limits(states=100)).runs_with_copies < whole
+
+
+@pytest.mark.slow
+def test_the_runs_before_a_plain_search_of_edited_rules_grow_with_it(monkeypatch) -> None:
+    def count_runs(**options) -> tuple[int, int, int]:
+        effort = Effort(question := asked(network="rounds", **options))
+        runs = effort.count_runs_before_search(question.properties[0])
+        return runs, effort.runs_after_search, effort.runs_with_copies
+
+    harmless(monkeypatch)
+    sizes = count_runs(case="?AAB"), count_runs(), count_runs(samples=2)
+    for of_a_case, of_a_sample, of_two in zip(*sizes, strict=True):
+        assert 0 < of_a_case < of_a_sample < of_two
+    assert all(before >= after for before, after, _ in sizes)  # So a holds needs no further runs.
+    # A search with shortcuts relies on the runs, and keeps them all.
+    for shortcut in {"engine": "views"}, {"abstract": ("heard",)}:
+        assert count_runs(**shortcut)[1:] > sizes[1][1:]

@@ -168,6 +168,8 @@ def test_the_lines_of_the_abstract_search_count_as_reached(monkeypatch) -> None:
     for module in abstract_scan, edited_lines:
         monkeypatch.setattr(module, "edited_rules", edited_rules)
     monkeypatch.setattr(unreached_edits, "draw_cases", lambda _: ())
+    for name in "is_fresh", "without_source":  # Their ``is`` would cost the holds.
+        monkeypatch.delattr(published, name)
     added = f"    if node.id == 9:\n        return Reason.STALE\n{GUARD}"
     edit(monkeypatch, published, "on_preprepare", GUARD, added)
     options = {"network": "rounds", "engine": "plain", "fault": NONE, "abstract": FIELDS}

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
 from functools import cached_property
 from types import FunctionType
-from typing import Any
+from typing import cast
 
 from poqi_common import source
 from poqi_common.core_edits import is_run_by
@@ -20,7 +20,7 @@ from poqi_core.config import Config
 
 _UNKNOWN = object()
 
-_COMPARISONS: dict[type[ast.cmpop], Callable[[Any, Any], bool]] = {
+_COMPARISONS: dict[type[ast.cmpop], object] = {
     ast.Eq: operator.eq,
     ast.NotEq: operator.ne,
     ast.Is: operator.is_,
@@ -52,8 +52,8 @@ def find_idle_lines(config: Config) -> set[SourceLine]:
     mentioned = {name for one in functions for name in _list_names(ast.walk(one.definition))}
     named |= set(filter(source.is_reserved, mentioned))  # Python calls these without a name.
     working = [one for one in functions if one.name in named or one.name not in mentioned]
-    for function in working:  # The list grows.
-        called = {*_list_names(function.working)} - named
+    for caller in working:  # The list grows.
+        called = {*_list_names(caller.working)} - named
         working += [one for one in functions if one.name in called and one not in working]
         named |= called
     every = {line for one in functions for line in one.list_lines(ast.walk(one.definition))}
@@ -165,7 +165,8 @@ class _Function:
                 are_constants = all(_read_constant(one) is not _UNKNOWN for one in (left, right))
                 with suppress(TypeError):
                     if not are_constants and all(side is not _UNKNOWN for side in sides):
-                        return _COMPARISONS[type(how)](*sides)
+                        compare = cast("Callable[[object, object], bool]", _COMPARISONS[type(how)])
+                        return compare(*sides)
             case ast.Attribute() if (value := self._evaluate(test)) is not _UNKNOWN:
                 return bool(value)
         return None
