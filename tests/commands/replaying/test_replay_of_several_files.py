@@ -26,7 +26,8 @@ def replayed(tmp_path: Path, monkeypatch, capsys):
         shutil.copy(FOLDER / f"{name}.itf.json", name.split("-")[0])
     narrow = replace(poqi_traces.read("silent").run, views=1)
     Path("narrow").write_text(poqi_traces.write(poqi_traces.record(narrow, "termination")))
-    plain = poqi_traces.record(poqi_traces.read("lying").run, None)
+    lying = poqi_traces.read("lying").run
+    plain = poqi_traces.record(replace(lying, deliveries=lying.deliveries[:1]), None)
     Path("plain").write_text(poqi_traces.write(plain))
 
     def run(words: str) -> tuple[int, list[str]]:
@@ -42,7 +43,7 @@ def test_status_0_means_that_all_reproduce(replayed) -> None:
         [
             "split: still violates agreement",
             "silent: still violates termination",
-            "plain: takes the same 2 steps",
+            "plain: takes the same 1 step",
             "3 files: 2 violated, 1 unchanged",
         ],
     )
