@@ -36,7 +36,7 @@ EVIDENCE = {
     "Little must be exchanged": ("In part", "paper 96.5 244 4,781", "42 1,680", "138 94,320"),
     "Validity": ("Holds", "validity holds assumed"),
     "Agreement": ("Fails", "agreement violated"),
-    "Integrity": ("Holds", "integrity holds one node alone"),
+    "Integrity": ("Holds", "integrity holds proof from the text"),
     "Total order": ("Fails", "total-order violated"),
     "Termination": ("Fails", "no faulty node", "termination violated"),
     "Validity and integrity": ("Fail", "unanimity violated", "decided-validity violated"),

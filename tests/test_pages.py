@@ -429,7 +429,8 @@ def test_one_page_has_a_row_for_each_method_that_a_verdict_can_name() -> None:
     page = (ROOT / "docs" / "design" / "reductions.md").read_text(encoding="utf-8")
     section = page.partition("\n## The methods\n")[2].partition("\n## ")[0]
     first_cells = " ".join(re.findall(r"^\| (.*?) \|", section, re.M))
-    names = (PropertyResult("", Verdict.HOLDS, method=one).method_in_words for one in CheckMethod)
+    methods = {*CheckMethod} - {CheckMethod.ONE_NODE}  # Only stored results name that one.
+    names = (PropertyResult("", Verdict.HOLDS, method=one).method_in_words for one in methods)
     # The row of a verdict spells this one out, as the table does.
     spelled = (name.replace("proof and", "proof (z3, Dolev and Strong) and") for name in names)
     assert [name for name in spelled if f"`{name}`" not in first_cells] == []

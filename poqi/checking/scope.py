@@ -58,6 +58,17 @@ class Scope:
         )
 
     @property
+    def has_bounded_holds(self) -> bool:
+        """True if some such ``holds`` may depend on the lies, the labels or the network."""
+        methods = {result.method for result in self.examined_results if result}
+        return bool(methods - {CheckMethod.ASSUMED, CheckMethod.TEXT})
+
+    @property
+    def is_proved_from_text(self) -> bool:
+        """True if integrity holds by the proof from the text of the rules."""
+        return any(result and result.method is CheckMethod.TEXT for result in self.answer.results)
+
+    @property
     def assumes_agreement(self) -> bool:
         """True if a verdict uses the proof of agreement with more nodes than the code is proved."""
         uses_proof = bool({CheckMethod.PROOF, CheckMethod.OUTCOMES} & self.answer.methods)

@@ -33,7 +33,7 @@ from poqi_checker.poqi_protocol.abstraction.search import OutdatedError
 from poqi_checker.poqi_protocol.adversary.player import RuleRaisesError
 from poqi_checker.poqi_protocol.plain_search_in_rounds.engine import PlainSearchEngine
 from poqi_checker.poqi_protocol.plain_search_in_rounds.search import PlainSearchInRounds
-from poqi_checker.poqi_protocol.planner.all_cases import INTEGRITY, by_one_node, by_single_views
+from poqi_checker.poqi_protocol.planner.all_cases import INTEGRITY, by_single_views, by_text
 from poqi_checker.poqi_protocol.planner.hidden_behaviour import doubt_hidden_behaviour
 from poqi_checker.poqi_protocol.planner.methods import METHODS, ask
 from poqi_checker.poqi_protocol.planner.searches import (
@@ -182,7 +182,7 @@ def list_holding(question: Question, properties: Sequence[Property]) -> Iterator
     all_cases = {"predictions": None, "byzantine": question.placements[0]}
     asynchronous = {"network": "asynchronous"}
     for name, settle, options in (
-        ("one node alone", by_one_node, all_cases),
+        ("the proof from the text", by_text, all_cases),
         ("single views", by_single_views, all_cases),
         ("the search by views", by_views, {"engine": "views"}),
         ("the asynchronous search by views", by_views, {"engine": "views", **asynchronous}),
@@ -193,7 +193,7 @@ def list_holding(question: Question, properties: Sequence[Property]) -> Iterator
     ):
         # A run in rounds is also an asynchronous run, but need not be stuck there.
         some = [one for one in properties if not (one.when_stuck and "network" in options)]
-        if settle is by_one_node:
+        if settle is by_text:
             some = [one for one in some if one == INTEGRITY]
         if settle is by_views:
             asked_so = replace(question, network=options.get("network", question.network))

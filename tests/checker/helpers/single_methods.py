@@ -24,6 +24,6 @@ def holding_in_all_cases(question: Question) -> list:
     """Return the verdicts of the two arguments about the published protocol."""
     answer = PartialAnswer(question, Limits(), None, time.monotonic())
     for method in METHODS:
-        if method.name in ("one node alone", "single views"):
+        if method.name in ("the proof from the text", "single views"):
             ask(method, answer)
     return list(filter(None, answer.found.results))

@@ -1,4 +1,4 @@
-"""One node alone and single views: when they are tried, and when their ``holds`` counts."""
+"""The proof from the text and single views: when each is tried, and when a ``holds`` counts."""
 
 from dataclasses import replace
 from types import SimpleNamespace
@@ -40,7 +40,6 @@ EARLY_REWARDS = replace(NAMED, reward_when="not_rejected")
 def test_the_edited_rules_are_the_last_obstacle_to_single_views(question, reason, rules) -> None:
     rules.obstacle = "views leak"
     assert reason in all_cases.obstacle_to_views(question, question.properties[0])
-    assert all_cases.obstacle_to_one_node(question, all_cases.INTEGRITY) is not None
 
 
 @pytest.fixture
@@ -52,7 +51,7 @@ def arguments(monkeypatch) -> SimpleNamespace:
         script.labels.append(bounds[0].labels)
         return SearchSize(5, 7)
 
-    monkeypatch.setattr(all_cases, "finishes_samples_once", of_one_node)
+    monkeypatch.setattr(all_cases, "prove_integrity", lambda config: SearchSize(5, 7))
     monkeypatch.setattr(all_cases, "decides_in_order", of_one_node)
     monkeypatch.setattr(all_cases, "decides_one_label", lambda instance: SearchSize(1, 1))
     monkeypatch.setattr(
@@ -65,7 +64,7 @@ def arguments(monkeypatch) -> SimpleNamespace:
 def settled(question) -> str:
     answer = begun(question)
     is_of_one_node = question.properties == (all_cases.INTEGRITY,)
-    (all_cases.by_one_node if is_of_one_node else all_cases.by_single_views)(answer, question)
+    (all_cases.by_text if is_of_one_node else all_cases.by_single_views)(answer, question)
     return "holds" if answer.found else "perhaps" if answer.fallbacks else "open"
 
 
@@ -112,6 +111,6 @@ def test_total_order_needs_one_label_in_every_case_and_covers_an_extra_one(argum
 def test_the_states_of_an_argument_count_for_verdict_and_answer(question, states, arguments):
     answer = begun(question)
     is_of_one_node = question.properties == (all_cases.INTEGRITY,)
-    (all_cases.by_one_node if is_of_one_node else all_cases.by_single_views)(answer, question)
+    (all_cases.by_text if is_of_one_node else all_cases.by_single_views)(answer, question)
     whole = answer.whole()
     assert (whole.results[0].states, whole.states, whole.shared_states) == (states,) * 3

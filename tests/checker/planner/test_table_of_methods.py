@@ -27,8 +27,8 @@ BY_VIEWS = (
         (asked("integrity"), BY_VIEWS),
         (
             asked("integrity", samples=2),
-            "one node alone, random runs, single views, further random runs, the search by views, "
-            "a search of all nodes",
+            "the proof from the text, random runs, single views, further random runs, "
+            "the search by views, a search of all nodes",
         ),
         (
             asked("agreement", samples=2, network="rounds"),

@@ -43,7 +43,7 @@ LIMITS = Limits(states=5, shortest_work=0, shrinks=False)
 """So few states that a verdict is either that of an argument or a run, or undetermined."""
 SAFETY = "agreement", "integrity", "total-order", "decided-validity", "unanimity"
 OTHERS = "termination", "blame-soundness", "validity", "reward-consistency"
-ARGUMENTS = CheckMethod.PROOF, CheckMethod.ONE_NODE, CheckMethod.SINGLE_VIEWS
+ARGUMENTS = CheckMethod.PROOF, CheckMethod.TEXT, CheckMethod.SINGLE_VIEWS
 NETWORKS = {
     PAPER: ["asynchronous", "rounds"],
     HARDENED: ["asynchronous", "rounds", "lossy", PARTIALLY_SYNCHRONOUS],

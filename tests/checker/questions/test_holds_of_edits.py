@@ -39,7 +39,7 @@ RUN_PYTEST = "import sys, poqi_common, poqi_core, pytest; sys.exit(pytest.main()
     ],
 )
 def test_a_holds_comes_from_the_plain_or_the_reduced_search(network, method, monkeypatch) -> None:
-    question = asked("agreement,integrity", nodes=3, views=1, network=network)
+    question = asked("agreement,decided-validity", nodes=3, views=1, network=network)
     assert method not in {one.method for one in answer(question, QUICKLY).results}
     harmless(monkeypatch)
     found = {

@@ -18,7 +18,6 @@ from poqi_checker.poqi_protocol.results.verdicts import (
     Status,
     unanswered,
 )
-from poqi_checker.poqi_protocol.search_by_views import alone
 from poqi_checker.poqi_protocol.search_by_views.any_order import decides_one_label
 from poqi_checker.verdict import Verdict
 from tests.checker.helpers.partial_answers import asked
@@ -35,6 +34,7 @@ def test_every_method_has_a_name_that_fits_a_table() -> None:
 @pytest.mark.parametrize(
     ("method", "name", "engine"),
     [
+        (CheckMethod.TEXT, "proof from the text", "proof"),
         (CheckMethod.ONE_NODE, "one node alone", "views"),
         (CheckMethod.SINGLE_VIEWS, "single views", "views"),
         (CheckMethod.COMPOSED, "search by views", "views"),
@@ -75,25 +75,6 @@ def test_a_verdict_lacks_the_states_of_other_searches() -> None:
     found = answer(together, FIRST)
     assert [result.states for result in found.results] == [None, *apart[1:]]
     assert found.states == sum(apart)
-
-
-@pytest.mark.slow  # Runs a search.
-def test_the_states_of_one_node_are_those_that_it_met_also_from_the_cache(monkeypatch, tmp_path):
-    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))
-    met, goes_on = [], alone._NodeAlone.goes_on
-    monkeypatch.setattr(alone, "_RANDOM_VIEWS", 0)
-    monkeypatch.setattr(
-        alone._NodeAlone, "goes_on", lambda node, here: met.append(here) or goes_on(node, here)
-    )
-    question = asked("integrity", samples=2)
-    for _ in range(2):
-        alone.finishes_samples_once.cache_clear()
-        (result,) = answer(question, replace(FIRST, states=1)).results
-        assert (bool(result), result.method, result.states) == (
-            True,
-            CheckMethod.ONE_NODE,
-            len(met),
-        )
 
 
 @pytest.mark.slow  # Runs a search.

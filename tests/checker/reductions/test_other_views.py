@@ -17,7 +17,7 @@ from poqi_checker.poqi_protocol.all_nodes import system
 from poqi_checker.poqi_protocol.analyses.worst_case import PublishedProtocol
 from poqi_checker.poqi_protocol.assumptions.other_views import heeds_other_views
 from poqi_checker.poqi_protocol.assumptions.symmetry import compares_labels
-from poqi_checker.poqi_protocol.planner.all_cases import obstacle_to_one_node, obstacle_to_views
+from poqi_checker.poqi_protocol.planner.all_cases import obstacle_to_views
 from poqi_checker.poqi_protocol.planner.directed import RandomRuns
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.poqi_protocol.search_by_views.conditions import obstacle_to_separate_views
@@ -58,7 +58,7 @@ def searches_alone(monkeypatch):
 @pytest.mark.parametrize("samples", [1, 2])
 def test_each_search_by_views_steps_aside_and_says_why(samples: int) -> None:
     question = asked("agreement", VOTE, samples=samples)
-    for obstacle in obstacle_to_separate_views, obstacle_to_one_node, obstacle_to_views:
+    for obstacle in obstacle_to_separate_views, obstacle_to_views:
         assert "causes votes in other views" in obstacle(question, question.properties[0])
     with pytest.raises(QuestionError, match="needs other_view=ignore"):
         PublishedProtocol(4, 1, VOTE)

@@ -49,12 +49,12 @@ def only_fails(monkeypatch, broken: str | None) -> None:
 
 
 def goes_by_views() -> list[str]:
-    questions = asked(), asked("integrity", samples=2)
+    question = asked()
     return [
         row.name
         for row in METHODS
-        if row.name in ("one node alone", "single views", "the search by views")
-        if any(row.applies(one, one.properties[0]) for one in questions)
+        if row.name in ("single views", "the search by views")
+        if row.applies(question, question.properties[0])
     ]
 
 
@@ -86,7 +86,7 @@ OF_VOTES = "ignores_impostors lets_votes_wait"
 @pytest.mark.parametrize("broken", ["ignores_impostors", *OF_VIEWS.split()])
 def test_no_method_goes_by_views_without_a_premise(broken, monkeypatch) -> None:
     only_fails(monkeypatch, None)
-    assert len({*goes_by_views()}) == 3
+    assert len({*goes_by_views()}) == 2
     only_fails(monkeypatch, broken)
     assert goes_by_views() == []
 

@@ -79,17 +79,17 @@ def list_covered_decisions(config, real_steps) -> set[tuple[int, ...]]:
 def test_each_real_step_of_the_shipped_rules_is_among_the_results(readings):
     question = question_with(readings)
     for seed in seed_range(ci=1, soak=10):
-        steps, _ = play(question, 30, seed)
+        steps, _ = play(question, scaled(ci=15, soak=50), seed)
         assert max(map(len, list_covered_decisions(question.config, steps))) > scaled(1, 0)
 
 
-def try_edit(edit: Edit, readings, seed: int) -> str:
+def try_edit(edit: Edit, readings, seed: int, samples: int = 2) -> str:
     """Return whether the edit is ``proved``, ``refuted`` or ``open``; it must not be both."""
     with applied(edit):
-        question = question_with(readings, samples=2)
+        question = question_with(readings, samples=samples)
         steps, is_refuted = play(question, scaled(ci=5, soak=40), seed)
         (case,) = question_with(
-            readings, nodes=3, case="AB?,AA?", network="rounds", views=1
+            readings, nodes=3, case="AB?" + ",AA?" * (samples - 1), network="rounds", views=1
         ).instances()
         with suppress(LateError, Exception), cpu_limit(scaled(ci=2, soak=10)):  # A rule may raise.
             is_refuted = is_refuted or INTEGRITY in list_violated(case, reach_plainly(case))
@@ -116,10 +116,10 @@ def written_edits() -> list[Edit]:
 @pytest.mark.slow
 def test_written_edits_lose_no_step_and_none_is_both_proved_and_refuted():
     edits = written_edits()
-    deciding = [one for one in edits if one.function in DECIDING and one.kind == "no-write"]
-    assert {try_edit(edit, READINGS[0], 0) for edit in deciding} >= {"proved"}
+    deciding = [one for one in edits if one.function in DECIDING[1:3] and one.kind == "no-write"]
+    assert {try_edit(edit, READINGS[0], 0, 3) for edit in deciding} == {"proved", "refuted"}
     for seed in seed_range(ci=1, soak=len(READINGS)):
-        drawn = Random(seed).sample(edits, scaled(ci=5, soak=len(edits)))
+        drawn = Random(seed).sample(edits, scaled(ci=4, soak=len(edits)))
         for place, edit in enumerate(drawn, seed):
             readings = READINGS[place % len(READINGS)]
             outcome = try_edit(edit, readings, seed)

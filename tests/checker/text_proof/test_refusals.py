@@ -162,6 +162,8 @@ WITH_DEFINITIONS = {
         "        object.__setattr__(self, 'x', 1)",
     ),
     "old self": ("a(Record)", f"{RECORD}    def g(self): object.__setattr__(self, 'x', 1)"),
+    "borrowed method": ("a(Record)", f"import inspect\n{RECORD}    g = inspect.currentframe"),
+    "borrowed call": ("a(Record)", f"import inspect\n{RECORD}    __call__ = inspect.stack"),
     "match args": ("a(Record)", f"{RECORD}    __match_args__ = '__dict__',"),
     "metaclass": (
         "isinstance(a, K)",
@@ -305,6 +307,14 @@ def test_a_second_decision_in_a_later_step_is_named_by_its_line():
     lines, first = inspect.getsourcelines(published._decide)
     line = first + next(place for place, text in enumerate(lines) if EMIT in text)
     assert f"published.py, line {line}," in prove_integrity(config)
+
+
+@pytest.mark.slow
+def test_timers_in_a_global_table_are_unknown_events(monkeypatch):
+    monkeypatch.setattr(published, "AGAIN", frozenset([STEP.NextSample(0, 0)]), raising=False)
+    edit(monkeypatch, published, "timers", "TimeOut(state.view)", "TimeOut(state.view), AGAIN")
+    with pytest.raises(UnreadableError):
+        Steps(CONFIG).explore()
 
 
 @pytest.mark.slow

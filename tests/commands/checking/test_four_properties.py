@@ -215,7 +215,7 @@ def side_by_side(capsys, monkeypatch):
     def lines(violated: str, options: str = "") -> list[str]:
         def answer(question, *_):
             results = [
-                PropertyResult(entry.name, Verdict.HOLDS, method=CheckMethod.ONE_NODE)
+                PropertyResult(entry.name, Verdict.HOLDS, method=CheckMethod.TEXT)
                 for entry in question.properties
             ]
             for place, result in enumerate(results):

@@ -89,7 +89,7 @@ def test_with_three_nodes_only_a_holds_carries_over_from_rounds() -> None:
     assert [(one["verdict"], one["method"], one["vacuous"]) for one in found["results"]] == [
         ("holds", "assumed", False),
         ("holds", "ordered search", False),
-        ("holds", "one node alone", False),
+        ("holds", "proof from the text", False),
         ("holds", "single views", False),
         ("violated", "random run", False),
     ]

@@ -77,7 +77,7 @@ def test_the_screen_has_room_and_the_trace_is_the_split(options, capsys) -> None
     assert too_wide(err + out) == []
     names = [row[0] for row in rows_of(out)]
     assert (tuple(names[:4]), len({*names})) == (OF_THE_PAPER, len(names))
-    assert re.fullmatch(r"one node alone, [\d,]+ states", rows_of(out)[2][2])
+    assert re.fullmatch(r"proof from the text, [\d,]+ states", rows_of(out)[2][2])
     pointer = "Counterexample to agreement: poqi show out.itf.json\n"
     terms = ["total-order-strict", "decided-validity"]
     assert re.findall(r"(\S+) = ", " ".join(out.split())) == terms

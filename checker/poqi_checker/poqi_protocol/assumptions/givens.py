@@ -163,9 +163,9 @@ class Given(Enum):
         "Tested: a copy of a node gets the same random events in view 0, with other names.",
         "All nodes are searched together.",
     )
-    ALONE = (
-        "one node alone finishes the same samples, whatever its rewards and labels",
-        "one node alone",
+    FINISHED = (
+        "a node finishes the same samples, whatever its rewards and labels",
+        "single views, with several samples",
         "Tested on 4,000 random views.",
         "Every prediction is searched.",
     )

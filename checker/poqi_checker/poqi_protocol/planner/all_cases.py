@@ -1,6 +1,6 @@
 """Settle properties of the published protocol for all instances at once, without listing them.
 
-Integrity needs only one node (:mod:`..search_by_views.alone`).  With one sample, the other
+Integrity is proved from the text of the rules (:mod:`..text_proof`).  With one sample, the other
 properties about decisions may need only single views (:mod:`..search_by_views.any_order`).  So may
 total order and agreement with several samples, if no message can count towards another sample.
 
@@ -26,7 +26,7 @@ from poqi_checker.poqi_protocol.results.verdicts import (
     SearchSize,
     Status,
 )
-from poqi_checker.poqi_protocol.search_by_views.alone import decides_in_order, finishes_samples_once
+from poqi_checker.poqi_protocol.search_by_views.alone import decides_in_order
 from poqi_checker.poqi_protocol.search_by_views.any_order import (
     avoids_conflict,
     decides_one_label,
@@ -35,6 +35,7 @@ from poqi_checker.poqi_protocol.search_by_views.any_order import (
 )
 from poqi_checker.poqi_protocol.search_by_views.conditions import obstacle_in_rules
 from poqi_checker.poqi_protocol.search_by_views.engine import engine_for
+from poqi_checker.poqi_protocol.text_proof.integrity import prove_integrity
 from poqi_checker.question import MOST_INSTANCES, Question
 from poqi_checker.reasons import CausedByRules
 from poqi_checker.separate_views import (
@@ -49,42 +50,35 @@ from poqi_core.runs.faults_and_networks import BYZANTINE, SILENCE
 
 INTEGRITY, _TOTAL_ORDER, _AGREEMENT = map(property_named, ("integrity", "total-order", "agreement"))
 
+TEXT_PROOF = "the proof from the text"
+"""The name of that method in the planner's table, and so in an obstacle."""
+
 _RANDOM_RUNS = 200
 """How many random runs may be drawn to find one in which a property could fail."""
 
 _MAYBE_VACUOUS = "perhaps vacuously: no run was found that gets so far that it could fail"
 
 
-def obstacle_to_one_node(question: Question, entry: Property) -> str | None:
-    """Say why one node alone cannot settle integrity; None if it may."""
-    return (
-        question.named_engine
-        or obstacle_in_readings(question)
-        or obstacle_in_rules(question.config, question.safeguards)
-    )
-
-
-def by_one_node(answer: PartialAnswer, question: Question) -> None:
-    """Settle integrity, if a node finishes each sample once whatever it receives."""
-    rows = question.predictions
-    if rows is None:
-        rows = (next(question.sorted_patterns()),) * question.samples
-    unanimous = question.instance(rows)
-    nodes = tuple(range(question.nodes)) if question.sweeps_placements else unanimous.honest
-    labels = (
-        unanimous.labels if question.predictions else max(unanimous.labels, question.labels + 1)
-    )
-    with answer.working_on("testing the rules"):
-        visited = finishes_samples_once((_only_bounds(unanimous, labels), nodes))
-        if visited is not None:
-            answer.count_shared(visited)
-            result = _holding(INTEGRITY, CheckMethod.ONE_NODE, visited)
-            occurs = _liars_can_follow(question) and _occurs(question, [unanimous], INTEGRITY)
-            _take(answer, result, occurs or occurs_in_a_random_run(question, INTEGRITY))
+def by_text(answer: PartialAnswer, question: Question) -> str | None:
+    """Settle integrity by the text of the rules; return why that proves nothing, if so."""
+    with answer.working_on("reading the rules"):
+        visited = prove_integrity(question.config)
+        if isinstance(visited, str):
+            return CausedByRules(visited)
+        answer.count_shared(visited)
+        rows = question.predictions or (next(question.sorted_patterns()),) * question.samples
+        unanimous = question.instance(rows)
+        result = holds(INTEGRITY, {unanimous: Status.HOLDS}, CheckMethod.TEXT)
+        result = replace(result, states=visited.states)
+        occurs = _liars_can_follow(question) and _occurs(question, [unanimous], INTEGRITY)
+        _take(
+            answer, result, result.vacuous or occurs or occurs_in_a_random_run(question, INTEGRITY)
+        )
+        return None
 
 
 def _only_bounds(instance: Instance, labels: int) -> Instance:
-    """Return what one node alone sees of ``instance``, so that all faults share its result."""
+    """Return what a single node sees of ``instance``, so that all faults share its result."""
     config = instance.config
     # Honest nodes can predict labels that liars may not use.
     labels = max(labels, engine_for(instance).labels)
@@ -182,7 +176,7 @@ def _settle_several_samples(answer: PartialAnswer, question: Question) -> str | 
     unanimous = question.instance((rows[0],) * question.samples)
     bounds = _only_bounds(unanimous, max(unanimous.labels, question.labels + 1))
     if (of_nodes := decides_in_order((bounds, tuple(range(question.nodes))))) is None:
-        return CausedByRules("with these rules, one node alone may finish its samples out of order")
+        return CausedByRules("with these rules, a node may finish its samples out of order")
     visited = SearchSize.total([*searches, of_nodes])
     answer.count_shared(visited)
     # Without liars, agreement can fail only if the samples have a second label.

@@ -82,7 +82,11 @@ class RandomRuns:
             ExhaustedError: the budget of the running search is used up.
             RuleError: a rule is not deterministic.
         """
-        subject = replace(self.question, properties=(), engine="auto")
+        # With all properties, a question of that size is refused if it states its samples.
+        is_default = self.question.has_default_samples or self.question.is_beyond_all_methods
+        subject = replace(
+            self.question, properties=(), engine="auto", has_default_samples=is_default
+        )
         # The code of a user's property is not part of what the cache knows.
         known = {entry.for_protocol(self.question.config) for entry in EVERY_PROPERTY}
         keys = {one: (subject, one.name, repr(self.aim)) for one in self.properties if one in known}

@@ -24,7 +24,7 @@ from poqi_checker.verdict import Verdict
 from poqi_common.arguments import spell_argument
 from poqi_core.properties import Property
 
-_WITHOUT_RUNS = CheckMethod.ASSUMED, CheckMethod.VACUOUS
+_WITHOUT_RUNS = CheckMethod.ASSUMED, CheckMethod.VACUOUS, CheckMethod.TEXT
 _NO_SEARCHES = (*_WITHOUT_RUNS, CheckMethod.PROOF, CheckMethod.BROADCAST, CheckMethod.DUTIES)
 
 _WITH_PREMISES = CheckMethod.COMPOSED, CheckMethod.EVIDENCE

@@ -9,7 +9,13 @@ from poqi_common.words import counted, joined
 from poqi_core.config import Config
 from poqi_core.properties import PARTICIPATION, VALIDITY, properties_for
 
-_ARGUMENTS = CheckMethod.ASSUMED, CheckMethod.VACUOUS, CheckMethod.DUTIES, CheckMethod.ONE_NODE
+_ARGUMENTS = (
+    CheckMethod.ASSUMED,
+    CheckMethod.VACUOUS,
+    CheckMethod.DUTIES,
+    CheckMethod.TEXT,
+    CheckMethod.ONE_NODE,
+)
 """The methods that are no search through the predictions."""
 
 _BY_OUTCOMES = CheckMethod.PROOF, CheckMethod.BROADCAST
@@ -54,6 +60,8 @@ def deciding_bounds(question: Question, result: PropertyResult) -> str:
     config = question.config
     is_single = is_bound_by_samples(question, result)
     bounds = ["one sample"] if is_single else []
+    if result.method is CheckMethod.TEXT:  # It covers any views.
+        return "for one sample" if is_single else ""
     if question.is_for_any_sample or (result.method is CheckMethod.OUTCOMES and not is_single):
         bounds.append(question.samples_in_words)
     if config.has_ballots and not result.covers_all_ballots:

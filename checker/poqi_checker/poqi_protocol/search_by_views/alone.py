@@ -1,8 +1,7 @@
-"""Show that integrity holds, by exploring one node that may receive anything.
+"""Show that a node decides its samples in order, by exploring one that may receive anything.
 
-Integrity concerns one node.  So if no sequence of events makes a node finish a sample twice, it
-holds for all predictions, in every network, and for any number of liars.  The search takes one step
-for each view, by the node's automaton (:mod:`.node`), whose guards it ignores.
+Single views need this if there are several samples.  The search takes one step for each view, by
+the node's automaton (:mod:`.node`), whose guards it ignores.
 
 A node remembers rewards and labels, in very many combinations.  They choose the label of a conflict
 sample, but not when it is finished.  So the search follows only one of the states that differ in
@@ -10,7 +9,7 @@ them.  Random runs test that: if one reaches what the search has not, the search
 (``docs/design/search-by-views.md``).
 """
 
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from itertools import count
 from random import Random
 from typing import NamedTuple
@@ -37,7 +36,7 @@ _CHANCES_TO_DECIDE = 0.0, 0.0, 0.3, 1.0
 
 
 class _BetweenViews(NamedTuple):
-    """A node between two views, and the samples that it has finished, with a label or without.
+    """A node between two views.
 
     Attributes:
         is_orderly: True while it has left each sample with the label of its view, or as a conflict
@@ -45,7 +44,6 @@ class _BetweenViews(NamedTuple):
     """
 
     state: NodeState
-    finished: tuple[int, ...] = ()
     is_orderly: bool = True
 
     def without_labels(self) -> Hashable:
@@ -55,36 +53,22 @@ class _BetweenViews(NamedTuple):
         log = state.log._replace(collected=())
         bare = state._replace(prediction=None, rewards=(), log=log, heard=(), conflicts=())
         conflicts = tuple(conflict.sample for conflict in state.conflicts)
-        return bare, state.prediction is None, conflicts, self.finished, self.is_orderly
-
-
-@search_cached_on_disk
-def finishes_samples_once(asked: tuple[Instance, tuple[int, ...]]) -> SearchSize | None:
-    """Show that none of some nodes can finish a sample twice; return None if that is not certain.
-
-    ``asked`` is an instance and the nodes.  Of the instance, only the configuration, the bounds and
-    the number of labels matter.
-    """
-    return _always(*asked, lambda here: len(set(here.finished)) == len(here.finished))
+        return bare, state.prediction is None, conflicts, self.is_orderly
 
 
 @search_cached_on_disk
 def decides_in_order(asked: tuple[Instance, tuple[int, ...]]) -> SearchSize | None:
     """Show that nodes decide all but their conflict samples in order, each as a view ends.
 
-    ``asked`` is as for :func:`finishes_samples_once`, and None means that it is not certain.
+    ``asked`` is an instance and the nodes.  Of the instance, only the configuration, the bounds and
+    the number of labels matter.  None means that it is not certain.
     """
-    return _always(*asked, lambda here: here.is_orderly)
-
-
-def _always(
-    instance: Instance, nodes: Sequence[int], holds: Callable[[_BetweenViews], bool]
-) -> SearchSize | None:
+    instance, nodes = asked
     alone = _NodeAlone(instance)
     reached, transitions = set[Hashable](), 0
     queue = [alone.start(node) for node in nodes]
     for here in queue:
-        if not holds(here):
+        if not here.is_orderly:
             return None
         if alone.goes_on(here):
             for leave in alone.ways(here, 0):
@@ -94,7 +78,7 @@ def _always(
                     reached.add(after.without_labels())
                     queue.append(after)
     visited = SearchSize(len(queue), transitions)
-    if is_premise_tested("random views", (instance, nodes)):
+    if is_premise_tested("random views", asked):
         return visited
     drawn = zip(range(_RANDOM_VIEWS), alone.random_views(nodes), strict=False)
     return visited if all(after.without_labels() in reached for _, after in drawn) else None
@@ -152,9 +136,8 @@ class _NodeAlone:
         for event in concrete_events(config, state, label, self.ways(here, label)[leave]):
             state, outputs = step(config, state, event)
             facts += outputs
-        samples = (one.sample for one in facts if isinstance(one, Decided | Undecided))
         is_orderly = here.is_orderly and _is_orderly(config, here.state, leave, facts, state)
-        return _BetweenViews(state, (*here.finished, *samples), is_orderly)
+        return _BetweenViews(state, is_orderly)
 
     def random_views(self, nodes: Sequence[int]) -> Iterator[_BetweenViews]:
         """Yield the node after each view of endless random runs, with any labels."""

@@ -8,6 +8,7 @@ that a step can have.  If the rules need another field to keep integrity, nothin
 
 from collections.abc import Iterator
 from functools import lru_cache
+from importlib import import_module
 from types import FunctionType
 from typing import get_args
 
@@ -27,7 +28,9 @@ from poqi_checker.poqi_protocol.text_proof.values import (
     known,
     made,
 )
-from poqi_common.core_edits import edited_rules, find_outdated_imports
+from poqi_common.core_edits import edited_rules, find_outdated_imports, read_shipped_digests
+from poqi_common.source import module_source
+from poqi_common.syntax_digests import OUTSIDE_FUNCTIONS, digest_syntax
 from poqi_core.config import Config
 from poqi_core.messages import events, message_types, prediction
 from poqi_core.node.state import initial
@@ -45,7 +48,7 @@ _MEANING = "properties.py", "history.py", "runs/", "protocols/running_timers.py"
 @lru_cache
 def prove_integrity(config: Config) -> SearchSize | str:
     """Return the size of the proof for nodes with ``config``, or else why there is none."""
-    if edit := next((one for one in edited_rules() if one.startswith(_MEANING)), None):
+    if edit := next(filter(_changes_meaning, edited_rules()), None):
         return f"{edit} is edited, which says what a run or its integrity is"
     if outdated := find_outdated_imports():
         return f"a function of {min(outdated)} was replaced in memory, but not everywhere"
@@ -55,6 +58,15 @@ def prove_integrity(config: Config) -> SearchSize | str:
         return str(error)
     except RecursionError:
         return "the rules or their values are nested too deeply"
+
+
+def _changes_meaning(edit: str) -> bool:
+    if not edit.startswith(_MEANING) or ":" in edit:
+        return edit.startswith(_MEANING)
+    # A module also counts as edited if it only imports a table, such as the list of messages.
+    name = f"poqi_core/{edit}".removesuffix(".py").removesuffix("/__init__").replace("/", ".")
+    own = digest_syntax(module_source(vars(import_module(name)))).get(OUTSIDE_FUNCTIONS)
+    return own != read_shipped_digests()[edit]["syntax"][OUTSIDE_FUNCTIONS]
 
 
 class Steps:
@@ -105,12 +117,14 @@ class Steps:
                     yield from self._flatten(timers)
 
     def _flatten(self, field: Value) -> Iterator[Value]:
-        if isinstance(field, Made) and field.kind in (tuple, events.Timers):
+        if not isinstance(field, Made):
+            yield from [] if field is NONE else [self._interpreter.look_into(field)]
+        elif field.kind is tuple or issubclass(field.kind, events.Timers):
             for part in field.parts:
                 yield from self._flatten(part)
-        elif isinstance(field, Made) and field.kind in get_args(events.Timer):
+        elif field.kind in get_args(events.Timer):
             self._interpreter.forget(field)
-        elif field is not NONE:
+        else:
             yield field
 
     def take(self, state: Made, event: Value) -> Iterator[tuple[Made, frozenset[int]]]:

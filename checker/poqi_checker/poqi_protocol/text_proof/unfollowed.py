@@ -73,7 +73,11 @@ _SYNTAX = (
 )
 
 _PLAIN_SPECIALS = "__class__", "__name__", "__slots__"
-_OF_FRAMES = "ag_code", "ag_frame", "cr_code", "cr_frame", "gi_code", "gi_frame", "tb_frame"
+_OF_FRAMES = (
+    *("ag_code", "ag_frame", "cr_code", "cr_frame", "gi_code", "gi_frame", "tb_frame"),
+    *("f_back", "f_builtins", "f_code", "f_globals", "f_locals"),
+)
+_MAKERS_OF_CLASSES = "collections", "dataclasses", "enum", "reprlib", "typing"
 _NEVER_RUN = *source.ANNOTATION_METHODS, "__getstate__", "__setstate__", "_field_defaults"
 
 _OF_CONFIGURATION = "poqi_core.config", "poqi_core.readings"
@@ -235,7 +239,7 @@ def _list_members(kind: type, reach: Unfollowed) -> Iterator[object]:
                 check_attribute(field_name)
         is_slot = is_field(member) or isinstance(member, GetSetDescriptorType)
         is_code = callable(member) or hasattr(type(member), "__get__")
-        is_usual = source.is_of_python(member) or _is_of_enum(name, member)
+        is_usual = _is_generated(name, member) or _is_of_enum(name, member)
         is_bookkeeping = source.is_reserved(name) and (not is_code or isinstance(member, type))
         if name == "__post_init__" and isinstance(member, FunctionType):
             yield from (
@@ -244,6 +248,15 @@ def _list_members(kind: type, reach: Unfollowed) -> Iterator[object]:
             )
         elif not (is_slot or is_usual or is_bookkeeping or name in _NEVER_RUN):
             yield member
+
+
+def _is_generated(name: str, member: object) -> bool:
+    """Return whether Python has given ``member`` to a record or an enum."""
+    function = getattr(member, "__func__", member)
+    is_its_name = source.is_reserved(name) or name in ("_asdict", "_make", "_replace")
+    if not (is_its_name and isinstance(function, FunctionType)):
+        return False
+    return source.is_generated(function) or function.__globals__["__name__"] in _MAKERS_OF_CLASSES
 
 
 def _is_of_enum(name: str, member: object) -> bool:
