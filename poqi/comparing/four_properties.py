@@ -15,9 +15,11 @@ from poqi.checking.requests import PaperComparisonRequest, QuestionRequest
 from poqi.checking.scope import Scope
 from poqi.checking.scope_table import scope_table
 from poqi.checking.scope_text import (
+    PURE_RULES,
     SAME_ROUND,
     describe_arguments,
     describe_faults,
+    describe_missing_proof,
     describe_premises,
     describe_proved_code,
     describe_reductions,
@@ -217,8 +219,10 @@ class PaperComparison:
         for heading, scope in self._columns.items():
             rows.append((heading, describe_search(scope, "every run, up to each violation")))
             rows += [("proved", describe_proved_code(scope)), ("argued", describe_arguments(scope))]
+            rows.append(("not proved", describe_missing_proof(scope)))
             rows.append(("tested", describe_tests(scope)))
-        rows.append(("assumed", SAME_ROUND))
+        of_text = [PURE_RULES] if self.published.is_proved_from_text else []
+        rows.append(("assumed", "; ".join([SAME_ROUND, *of_text])))
         return scope_table([*rows, ("trusted", describe_reductions([*self._columns.values()]))])
 
     def _describe_premises(self) -> str:

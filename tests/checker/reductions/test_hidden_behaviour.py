@@ -192,7 +192,7 @@ NEXT_SAMPLE = "message.sample == node.state.sample + 1 and reason is Reason.EARL
 def test_a_hidden_rule_is_undetermined_with_its_reason(condition, reason, engine, monkeypatch):
     decide_if(monkeypatch, condition)
     options = {"nodes": 2, "case": "A?", "views": 1, "network": "rounds", "engine": engine}
-    result = verdict_of(asked("integrity", NAMED, **options))
+    result = verdict_of(asked("agreement", NAMED, **options))
     assert result.verdict is Verdict.UNDETERMINED
     assert reason in result.reason
 

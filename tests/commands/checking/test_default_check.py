@@ -137,7 +137,9 @@ def test_synchronous_is_checked_in_rounds_unless_a_network_is_named(capsys) -> N
 
 
 @pytest.mark.slow  # Runs a search.
-def test_verbose_has_the_audit_and_the_first_screen_what_limits_a_holds(capsys) -> None:
+def test_verbose_has_the_audit_and_the_first_screen_what_limits_a_holds(capsys, monkeypatch):
+    proof = "poqi_checker.poqi_protocol.planner.all_cases.prove_integrity"
+    monkeypatch.setattr(proof, lambda config: "it needs a search")
     _, first = checked(TWO_NODES, capsys)
     _, verbose = checked(f"{TWO_NODES} --verbose", capsys)
     for audit in "\n  searched ", "\n  trusted ", " cases ", "\n  poqi check ":

@@ -14,6 +14,7 @@ from poqi.commands import explore
 from poqi.comparing import baseline
 from poqi.main import main
 from poqi_checker.instance import parse_patterns
+from poqi_checker.poqi_protocol.planner import all_cases
 from poqi_checker.poqi_protocol.planner.effort import Effort
 from poqi_checker.question import Question, properties_named
 from poqi_core.readings import PROFILES
@@ -173,7 +174,7 @@ def assert_is_stated_and_runs(command: str) -> None:
     ("question", "has_one_sample"),
     [
         ("-n 10 -f 3 --fault silence --property agreement", True),
-        ("-n 25 -f 8 --property integrity", False),
+        ("-n 25 -f 8 --fault silence --property unanimity", False),
     ],
 )
 def test_too_many_cases_get_random_runs_unless_the_samples_are_stated(
@@ -243,7 +244,8 @@ def no_time_after_a_violation(monkeypatch) -> None:
 
 
 @pytest.mark.slow
-def test_a_check_ends_early_once_a_property_is_violated(no_time_after_a_violation) -> None:
+def test_a_check_ends_early_once_a_property_is_violated(no_time_after_a_violation, monkeypatch):
+    monkeypatch.setattr(all_cases, "prove_integrity", lambda config: "it needs a search")
     status, out, _ = run_command("check -n 2 -f 0")
     assert (status, bool(re.search("^integrity +undetermined", out, re.M))) == (1, True)
     assert ("cut short" in out, "time was up" in out, "evidence" in out) == (True, False, False)

@@ -174,7 +174,7 @@ def test_side_by_side_named_samples_are_checked_only_on_request(capsys, monkeypa
     main(["compare", "--paper", "-n", "2", "-f", "0", "--workers", "1"])
     first = capsys.readouterr().out
     assert not any(named)
-    assert "only tested; --verbose lists them. It also says" in " ".join(first.split())
+    assert "It also says which violations end" in " ".join(first.split())
     assert "agreement (repaired): undetermined; the time was up." in first
     main(["compare", "--paper", "-n", "2", "-f", "0", "--workers", "1", "--verbose"])
     verbose = capsys.readouterr().out
@@ -183,7 +183,10 @@ def test_side_by_side_named_samples_are_checked_only_on_request(capsys, monkeypa
     assert told in " ".join(verbose.split())
     assert ("participation" in first, "participation" in verbose) == (False, True)
     assert "a sample number (the reading name_sample=yes), agreement" in verbose
-    assert ("\n  trusted " in first, "\n  trusted " in verbose) == (False, True)
+    assert ["the rules are pure" in " ".join(one.split()) for one in (first, verbose)] == [
+        False,
+        True,
+    ]
 
 
 @pytest.mark.slow  # Runs a search.
@@ -215,7 +218,7 @@ def side_by_side(capsys, monkeypatch):
     def lines(violated: str, options: str = "") -> list[str]:
         def answer(question, *_):
             results = [
-                PropertyResult(entry.name, Verdict.HOLDS, method=CheckMethod.TEXT)
+                PropertyResult(entry.name, Verdict.HOLDS, method=CheckMethod.SINGLE_VIEWS)
                 for entry in question.properties
             ]
             for place, result in enumerate(results):
