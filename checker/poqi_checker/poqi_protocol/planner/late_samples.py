@@ -116,7 +116,8 @@ def _revise(
         question = ask_about_run(late.question, found)
         alone = replace(unanswered(question, Resource.PROPERTIES), results=(found,))
         return shrink_runs(question, alone, replace(late.limits_left(), shortest_work=0)).results[0]
-    if result and errors and entry.when_stuck:
+    # The error of a walk says more than z3's evidence, for which the gate has withdrawn a holds.
+    if (result or result.method is CheckMethod.OUTCOMES) and errors and entry.when_stuck:
         return PropertyResult(entry.name, Verdict.UNDETERMINED, reason=errors[0].what)
     if result and late.found.exhausted and result.method not in _FOR_ANY_SAMPLES:
         untried = PropertyResult(entry.name, Verdict.UNDETERMINED, reason=_UNTRIED)
