@@ -216,6 +216,14 @@ def test_what_is_not_computed_includes_the_result_of_cpython(kind, defined):
     check(with_definitions(defined, VAGUE[kind]))
 
 
+@pytest.mark.parametrize("targets", ["x,", "x, y", "*_, x", "x, *_, y", "x, y, *z", "*z, x, y"])
+def test_a_tuple_of_each_length_matches_and_unpacks_as_in_cpython(targets):
+    row = "(5, 6, 7, 8)[: a + b]"
+    check(function_of(f"x = y = 0\nmatch {row}:\n    case {targets}: return x, y\nreturn 9"))
+    fits = f"a + b {'>=' if '*' in targets else '=='} {targets.count('x') + targets.count('y')}"
+    check(function_of(f"x = y = 0\nif {fits}: {targets} = {row}\nreturn x, y"), is_precise=True)
+
+
 @pytest.mark.parametrize("kind", WITH_NODE)
 def test_the_node_changes_as_in_cpython(kind, defined):
     inner = with_definitions(defined, WITH_NODE[kind], parameters="node, a, b")

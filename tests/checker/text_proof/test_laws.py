@@ -16,6 +16,7 @@ from poqi_checker.poqi_protocol.adversary.simulation import run_of
 from poqi_checker.poqi_protocol.planner.all_cases import INTEGRITY
 from poqi_checker.poqi_protocol.text_proof.integrity import Steps
 from poqi_checker.poqi_protocol.text_proof.values import UnreadableError
+from poqi_core.messages.events import Sample
 from poqi_core.node.state import initial
 from poqi_core.node.step_outputs import Decided
 from poqi_core.protocols import published
@@ -23,6 +24,7 @@ from poqi_core.readings import PAPER
 from poqi_core.step import step
 from tests.checker.edits.test_mutants import MUTANTS
 from tests.checker.helpers.edit_trials import LateError, cpu_limit, list_violated, reach_plainly
+from tests.checker.helpers.edited_functions import edit as edit_function
 from tests.checker.helpers.partial_answers import asked
 from tests.checker.helpers.unknown_values import is_instance
 from tests.checker.helpers.written_edits import Edit, applied, write_edits
@@ -81,6 +83,20 @@ def test_each_real_step_of_the_shipped_rules_is_among_the_results(readings):
     for seed in seed_range(ci=1, soak=10):
         steps, _ = play(question, scaled(ci=15, soak=50), seed)
         assert max(map(len, list_covered_decisions(question.config, steps))) > scaled(1, 0)
+
+
+@pytest.mark.slow
+def test_so_is_each_step_of_a_node_that_stays_with_its_sample_but_decides_only_once(monkeypatch):
+    edit_function(monkeypatch, published, "_decide", "node.emit(", "state.decided or node.emit(")
+    edit_function(
+        monkeypatch, published, "_declare_conflict", "if not", "if not state.decided and not"
+    )
+    question = question_with(READINGS[-1], samples=2)
+    assert Steps(question.config).explore()
+    steps, is_violated = play(question, 15, 0)
+    assert not is_violated
+    assert any(state.decided and isinstance(event, Sample) for state, event in steps)
+    assert (1,) in list_covered_decisions(question.config, steps)
 
 
 def try_edit(edit: Edit, readings, seed: int, samples: int = 2) -> str:

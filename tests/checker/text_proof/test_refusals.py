@@ -110,6 +110,34 @@ def test_a_way_to_the_node_that_is_not_followed_is_refused_with_its_line(way):
     assert first <= lines[0] <= first + 1 + body.count("\n")
 
 
+USES = (
+    *("a({})", "a(0, {})", "a(x={})", "a.x({})", "iter({})", "list({})", "type({})", "max({}, a)"),
+    *("isinstance({}, a)", "isinstance(a, {})", "getattr(a, 'x', {})", "Rejected(0, {})"),
+    *("node.log._replace(heard={})", "node.state._replace(x={})", "node.emit({})", "-{}"),
+    *("{} in a", "a in {}", "{}[0]", "{}[:1]", "x, y = {}", "(*{},)", "for x in {}: pass"),
+    *(
+        "[x for x in {}]",
+        "f'{{a:{{{}}}}}'",
+        "a[0] += {}",
+        "node.outputs.insert({}, Rejected(0, 0))",
+    ),
+)
+
+
+@pytest.mark.parametrize("use", USES)
+def test_no_use_lets_the_node_or_its_outputs_get_away(use):
+    for holder in "node", "node.outputs", "node.emit", "node.outputs.append":
+        assert refusal_of(use.format(holder)) is not None, holder
+
+
+@pytest.mark.parametrize("name", ["g", "__bool__", "_missing_"])
+def test_a_member_is_read_whatever_its_name_and_its_wrapper(name):
+    for wrapper in "property", "functools.cached_property", "staticmethod", "classmethod":
+        member = f"{RECORD}    @{wrapper}\n    def {name}(self): "
+        assert refusal_of("a(Record)", f"{member}sys._getframe()") is not None, wrapper
+        assert refusal_of("a(Record)", f"{member}pass") is None, wrapper
+
+
 WITH_DEFINITIONS = {
     "global": ("global SEEN\nSEEN = a", "SEEN = 0"),
     "dead global": ("if 0:\n    global SEEN\n[0 for SEEN in a]\nSEEN = a", "SEEN = 0"),
@@ -366,19 +394,6 @@ HARMLESS = [
 def test_an_ordinary_edit_is_proved(change, monkeypatch):
     edit(monkeypatch, *change)
     assert Steps(CONFIG).explore().states
-
-
-@pytest.mark.slow
-def test_a_node_may_stay_with_its_sample_if_it_decides_only_once(monkeypatch):
-    edit(monkeypatch, published, "_decide", EMIT, f"state.decided or {EMIT}")
-    edit(
-        monkeypatch,
-        published,
-        "_declare_conflict",
-        "if not node",
-        "if not state.decided and not node",
-    )
-    assert Steps(replace(CONFIG, readings=replace(PAPER, stop_after_decision="no"))).explore()
 
 
 @pytest.mark.slow
