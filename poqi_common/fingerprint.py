@@ -19,6 +19,7 @@ from hashlib import sha256
 from types import CodeType, FunctionType, ModuleType
 
 from poqi_common import source
+from poqi_common.lazy_imports import imported
 from poqi_common.source import UnsupportedError, is_of_python, is_record
 from poqi_common.type_hints import read_hints, resolve, signature_of
 from poqi_common.watching_members import members_of
@@ -91,6 +92,8 @@ class Fingerprint:
             self._lines.append(repr(value))
         elif type(value) is tuple:
             self._mention_all("tuple", value)
+        elif (bound := imported(value)) is not value:
+            self._mention(bound)
         elif id(value) in self._seen:
             self._mention_later(value)
         elif isinstance(value, set | frozenset):

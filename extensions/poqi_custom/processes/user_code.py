@@ -18,6 +18,7 @@ from pathlib import Path
 from types import CodeType, FrameType, FunctionType, ModuleType
 from typing import NamedTuple, cast
 
+from poqi_common.lazy_imports import imported
 from poqi_custom.processes.frozen import PLAIN
 from poqi_custom.processes.probed_code import codes_in, is_rewritten_by_pytest
 from poqi_custom.processes.process import Process
@@ -169,7 +170,8 @@ def _named_by(function: FunctionType, captured: Sequence[object]) -> list[object
     """Return the global variables that a function names, and its members of classes and modules."""
     codes = list(codes_in(function.__code__))
     names = list(dict.fromkeys(name for code in codes for name in code.co_names))
-    values = [function.__globals__.get(name) for code in codes for name in _globals_in(code)]
+    used = (name for code in codes for name in _globals_in(code))
+    values = [imported(function.__globals__.get(name)) for name in used]
     if any(name in names for name in _LOOKUPS_OF_GLOBALS):
         values += _public_values(function.__globals__)
     holders = [*values, *captured, *map(sys.modules.get, names)]  # It can import a module, too.
@@ -181,7 +183,7 @@ def _named_by(function: FunctionType, captured: Sequence[object]) -> list[object
             values += [some[name] for some in members for name in names if name in some]
         elif type(holder) is ModuleType and _is_users_module(holder):
             scope = vars(holder)
-            named = [scope[name] for name in names if name in scope]
+            named = [imported(scope[name]) for name in names if name in scope]
             values += _public_values(scope) if "getattr" in names else named
             holders += [value for value in named if all(value is not it for it in holders)]
     return values
@@ -204,7 +206,7 @@ def _members(kind: type) -> dict[str, object]:
 
 
 def _public_values(scope: Mapping[str, object]) -> list[object]:
-    return [value for name, value in list(scope.items()) if not _is_special(name)]
+    return [imported(value) for name, value in list(scope.items()) if not _is_special(name)]
 
 
 def _is_special(name: str) -> bool:

@@ -10,6 +10,7 @@ from pathlib import Path
 from types import CellType, CodeType, FunctionType, MethodType, ModuleType
 from typing import NamedTuple
 
+from poqi_common.lazy_imports import imported
 from poqi_custom.processes.process import Process
 from poqi_custom.processes.text import value_in_full
 from poqi_custom.processes.user_code import is_installed, is_of_poqi
@@ -162,10 +163,11 @@ class _Walk:
         functions, self._functions, self._remaining = self._functions, [], []
         for function in functions:
             names = [*dict.fromkeys(_names(function.__code__))]
-            used = [function.__globals__.get(name) for name in names]
+            used = [imported(function.__globals__.get(name)) for name in names]
             for module in used:  # This list grows, too: a module can have modules as attributes.
                 if isinstance(module, ModuleType) and self._is_users(module.__name__):
-                    attributes = [vars(module)[name] for name in names if name in vars(module)]
+                    scope = vars(module)
+                    attributes = [imported(scope[name]) for name in names if name in scope]
                     used += [it for it in attributes if all(it is not other for other in used)]
                     yield from self.parts(attributes)
             # A function can import a module that the program has imported before.
@@ -227,7 +229,7 @@ def _content(value: object) -> Sequence[object]:
             captured = [
                 cell.cell_contents for cell in value.__closure__ or () if cell != CellType()
             ]
-            used = [value.__globals__.get(name) for name in _names(value.__code__)]
+            used = [imported(value.__globals__.get(name)) for name in _names(value.__code__)]
             return value.__code__, value.__defaults__, value.__kwdefaults__, captured, used
         case type():
             # Python adds attributes such as ``__slotnames__`` when it first pickles an instance.

@@ -7,6 +7,7 @@ import enum
 import functools
 import logging
 import os
+import sys
 from collections import defaultdict, deque
 from dataclasses import replace
 from types import FunctionType, ModuleType
@@ -33,6 +34,7 @@ from poqi_core.protocols import (
 )
 from poqi_core.readings import HARDENED, PROFILES
 from poqi_core.runs import endless_runs
+from poqi_custom.saving.fingerprint import hash_of_protocol
 from tests.checker.helpers.check_command import report
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.questions.test_saved_cases import SMALL, check, files_in
@@ -47,6 +49,51 @@ def describe(head: str, body: str = "pass", **values: object) -> CodeDigest:
     description = CodeDigest(is_of_user)
     description.add(names["rule"])
     return description
+
+
+LAZY = "lazy " if sys.version_info >= (3, 15) else ""
+"""Older versions try the ordinary import; ``.ci/newest-python`` runs this file too."""
+
+
+@pytest.mark.parametrize(
+    ("head", "value"),
+    [
+        ("from own_settings import QUORUM", "QUORUM"),
+        ("import own_settings", "own_settings.QUORUM"),
+        ("from own_settings import needed", "needed()"),
+        ("import own_package.sizes", "own_package.sizes.SIZE"),
+        ("from own_package import sizes", "sizes.SIZE"),
+    ],
+)
+@pytest.mark.parametrize("is_custom", [False, True])
+def test_a_digest_follows_a_lazy_import(head, value, is_custom, tmp_path, monkeypatch) -> None:
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setattr(sys, "dont_write_bytecode", True)
+    (tmp_path / "own_package").mkdir()
+    (tmp_path / "own_package/__init__.py").touch()
+    (tmp_path / "own_settings.py").write_text(
+        f"{LAZY}from own_package.sizes import SIZE as QUORUM\ndef needed(): return QUORUM\n"
+    )
+
+    def digest(size: int, *, is_used: bool) -> object:
+        (tmp_path / "own_package/sizes.py").write_text(f"SIZE = {size}\n")
+        names = {"__name__": "mine"}
+        try:
+            exec(f"{LAZY}{head}\ndef rule(): return {value}", names)
+            assert not is_used or names["rule"]() == size
+            if is_custom:
+                return hash_of_protocol("", [poqi.Process()], [names["rule"]])[:3]
+            description = CodeDigest(is_of_user)
+            description.add(names["rule"])
+            assert not description.outside
+            return description.digest
+        finally:
+            for module in "own_settings", "own_package", "own_package.sizes":
+                sys.modules.pop(module, None)
+
+    for is_used in False, True:
+        assert digest(3, is_used=is_used) == digest(3, is_used=is_used)
+        assert digest(3, is_used=is_used) != digest(1, is_used=is_used)
 
 
 @pytest.mark.parametrize(
