@@ -17,6 +17,7 @@ from poqi_checker.poqi_protocol.planner.late_samples import try_outcome_types, w
 from poqi_checker.poqi_protocol.planner.methods import ask_in_order
 from poqi_checker.poqi_protocol.planner.partial_answer import PartialAnswer
 from poqi_checker.poqi_protocol.results.cache import notice_edits
+from poqi_checker.poqi_protocol.results.counterexamples import RuleError
 from poqi_checker.poqi_protocol.results.deciding_bounds import with_deciding_bounds
 from poqi_checker.poqi_protocol.results.declared_parts import UndeclaredPartError
 from poqi_checker.poqi_protocol.results.tested_premises import with_tested_premises
@@ -26,6 +27,7 @@ from poqi_checker.question import Question
 from poqi_checker.safeguards import Safeguards
 from poqi_checker.verdict import Verdict
 from poqi_common.rule_errors import blame_edit
+from poqi_core.sameness import NoKeyError
 from poqi_traces.outcome_types import blame_outcome
 
 _HANDLE_NON_LABELS = (
@@ -49,7 +51,7 @@ def answer(
 
     Raises:
         QuestionError: the stated bounds have too many instances, or an edited rule is not
-            deterministic, or rules out the engine that was named.
+            deterministic, keeps a value without a key, or rules out the engine that was named.
     """
     started = time.monotonic()
     notice_edits()
@@ -70,6 +72,8 @@ def answer(
         except Exception as error:
             if (wrong := blame_outcome(error)) is not None:
                 return _keep_only_violations(partial, str(wrong))
+            if isinstance(error, NoKeyError):
+                raise RuleError(str(error)) from error
             if (blamed := blame_edit(error)) is None:
                 raise
             has_non_labels = list_sent_non_labels(question.config, question.safeguards)

@@ -21,6 +21,8 @@ from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, 
 from enum import Enum
 from typing import NamedTuple, Protocol
 
+from poqi_core.interning import Numbering
+
 
 class ModelError(ValueError):
     """A mistake in a user's protocol or property; the message says which."""
@@ -131,6 +133,10 @@ class System[State: Hashable, Event: Hashable, Message: Hashable, Shown: Hashabl
     Such a step, like a resend, is then a transition only if it sends or shows something new.  No
     run ends before such a transition, unless no process heeds the messages that it sends.
     """
+
+    def _build_numbering[Value: Hashable](self) -> Numbering[Value]:
+        """Return an empty table that says which states, events or messages are the same."""
+        return Numbering()
 
     @property
     @abstractmethod

@@ -30,7 +30,6 @@ from poqi_checker.system import EverSeen, EverShown, Ignored, Outcome, Predicate
 from poqi_checker.verdict import Verdict
 from poqi_common.words import counted
 from poqi_core.config import Config
-from poqi_core.interning import Numbering
 from poqi_core.messages.events import BallotCollectionClosed, Received, Sample
 from poqi_core.messages.message_types import Evidence
 from poqi_core.messages.prediction import Label
@@ -40,6 +39,7 @@ from poqi_core.protocols import new_members
 from poqi_core.protocols.outcome_from_evidence import compute_outcome
 from poqi_core.protocols.rules import most_faults
 from poqi_core.readings import HARDENED
+from poqi_core.sameness import KeyedNumbering
 from poqi_custom.model import Findings, Model
 from poqi_traces.text.steps import message_in_words
 from poqi_traces.text.words import evidence_letters, letter, node_names
@@ -210,9 +210,9 @@ class ChangingMembers(System[MemberState, Event, Message, SettledSample]):
             (node, now.get(node)) for node in instances[OLD].honest
         ]
         self.numbers += [(None, node) for node in honest if change.stays[node] is None]
-        self.states = Numbering[NodeState]()
-        self._packets = Numbering[HonestMessage]()
-        self._possible_events = Numbering[PossibleEvent]()
+        self.states = KeyedNumbering[NodeState]()
+        self._packets = KeyedNumbering[HonestMessage]()
+        self._possible_events = KeyedNumbering[PossibleEvent]()
         self._always: dict[int, tuple[EpochEvent, ...]] = {}
 
     @property

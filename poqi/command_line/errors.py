@@ -116,6 +116,9 @@ def failure(error: BaseException, arguments: Sequence[str]) -> tuple[str, Exit]:
     outcome_types = sys.modules.get("poqi_traces.outcome_types")
     if outcome_types is not None and (wrong := outcome_types.blame_outcome(error)):
         return str(wrong), Exit.MISUSE
+    sameness = sys.modules.get("poqi_core.sameness")
+    if sameness is not None and isinstance(error, sameness.NoKeyError):
+        return str(error), Exit.MISUSE
     if sys.flags.dev_mode:
         raise error
     if blamed := _blame_rule(error):

@@ -26,6 +26,7 @@ from poqi_core.protocols.running_timers import added_timers, running_timers
 from poqi_core.runs.partial_synchrony import MessageInFlight, RunningTimers, has_effect
 from poqi_core.runs.possible_events import DepartureError, Execution
 from poqi_core.runs.run import Delivery, Loop, Run
+from poqi_core.sameness import are_same
 from poqi_core.step import step
 
 TESTED_REPETITIONS = 1_000
@@ -270,9 +271,9 @@ def repeats(
     for times in *range(1, repetitions + 1), _FAR_REPETITION:
         states = {state.node: state for state in states_at(times)}
         for node, event_at, effect_at in script:
-            if _take(config, states, node, event_at(times)) != effect_at(times):
+            if not are_same(_take(config, states, node, event_at(times)), effect_at(times)):
                 return False
-        if tuple(states.values()) != states_at(times + 1):
+        if not are_same(tuple(states.values()), states_at(times + 1)):
             return False
     return True
 
@@ -287,7 +288,7 @@ def _take(config: Config, states: dict[int, NodeState], node: int, event: Event)
     if isinstance(event, Received) and event.sender not in states:
         messages.append(event.message)
     quotes = tuple([statement for message in messages for statement in quoted(message)])
-    return _Effect(after != before, sends, timers, quotes)
+    return _Effect(not are_same(after, before), sends, timers, quotes)
 
 
 def _is_cut_off(execution: Execution) -> bool:

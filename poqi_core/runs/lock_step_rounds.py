@@ -38,6 +38,7 @@ from poqi_core.protocols.running_timers import (
 )
 from poqi_core.runs.refusal import Refusal
 from poqi_core.runs.run import Delivery, Run
+from poqi_core.sameness import KeyedNumbering, require_keys
 from poqi_core.step import step
 
 NOTHING: frozenset[int] = frozenset()
@@ -131,9 +132,9 @@ class RoundRules:
     """
 
     def __init__(self, run: Run) -> None:
-        self.states: Numbering[NodeState] = Numbering()
-        self.events: Numbering[Event] = Numbering()
-        self.packets: Numbering[tuple[int, Send]] = Numbering()
+        self.states: Numbering[NodeState] = KeyedNumbering()
+        self.events: Numbering[Event] = KeyedNumbering()
+        self.packets: Numbering[tuple[int, Send]] = KeyedNumbering()
         self._run = run
         self._effects: dict[tuple[int, int], Effect] = {}
         self._routes: dict[tuple[int, int], list[tuple[int, int]]] = {}
@@ -151,18 +152,20 @@ class RoundRules:
         if known is None:
             before = self.states.values[state]
             after, outputs = self.step(before, self.events.values[event])
-            sent = [(before.node, output) for output in outputs if isinstance(output, Send)]
-            reached = state if after == before else self.states.number(after)
+            require_keys(outputs)
+            sends = [(before.node, output) for output in outputs if isinstance(output, Send)]
+            sent = [*map(self.packets.number, sends)] if sends else ()
+            reached = state if after is before else self.states.number(after)
             if reached != state:
                 self.came_from.setdefault(reached, state)
             known = self._effects[key] = Effect(
                 reached,
-                frozenset(map(self.packets.number, sent)) if sent else NOTHING,
+                frozenset(sent) if sent else NOTHING,
                 waits(outputs),
                 outputs,
             )
             if len(known.sent) < len(sent):
-                self.note_doubled(self.packets.number(one) for one in sent if sent.count(one) > 1)
+                self.note_doubled(one for one in sent if sent.count(one) > 1)
         return known
 
     def note_doubled(self, packets: Iterable[int]) -> None:
@@ -596,13 +599,27 @@ class Rounds:
     def _at(self, node: int) -> NodeInRound:
         return self._nodes[self._running.index(node)]
 
+    def _number(self, node: int, event: Event) -> int:
+        """Return the number of ``event``, or that of the due message for which it stands.
+
+        A trace file has each number in its declared type, so a message that nobody has sent stands
+        for an equal one that was sent.
+        """
+        events, here = self._rules.events, self._at(node)
+        number = events.number(event)
+        if isinstance(event, Received) and event.sender in self._running:
+            if number not in here.due and number not in here.uncertain:
+                due = sorted(here.due | here.uncertain)
+                return next((one for one in due if events.values[one] == event), number)
+        return number
+
     def has_crashed(self, node: int) -> bool:
         """Return whether a node has crashed."""
         return self._at(node).crashed
 
     def effect(self, node: int, event: Event) -> tuple[NodeState, tuple[Output, ...]]:
         """Return the ``(state, outputs)`` of ``event`` at ``node``, without applying the event."""
-        effect = self._rules.effect(self._at(node).state, self._rules.events.number(event))
+        effect = self._rules.effect(self._at(node).state, self._number(node, event))
         return self._rules.states.values[effect.state], effect.outputs
 
     def apply(self, node: int, event: Event) -> None:
@@ -612,7 +629,7 @@ class Rounds:
         if isinstance(event, Crash):
             after = rules.crash(here)
         else:
-            number = rules.events.number(event)
+            number = self._number(node, event)
             after = rules.apply(here, number)
             effect = rules.effect(here.state, number)
             if effect.sent:
@@ -638,7 +655,7 @@ class Rounds:
         rules, here = self._rules, self._at(node)
         if here.round_over:
             return f"this round is over for node {node}"
-        number = rules.events.number(event)
+        number = self._number(node, event)
         if isinstance(event, RoundEnded):
             for pending in rules.pending(here, self.losses):
                 if pending != number:

@@ -24,6 +24,7 @@ from poqi_core.node.step_outputs import Output, Send
 from poqi_core.protocols.running_timers import collection_timer, time_out
 from poqi_core.runs.refusal import Refusal
 from poqi_core.runs.run import Delivery, Run
+from poqi_core.sameness import are_same
 from poqi_core.step import step
 
 DELAY = 1
@@ -53,7 +54,7 @@ class RunningTimers(NamedTuple):
 
 def has_effect(before: NodeState, after: NodeState, outputs: Sequence[Output]) -> bool:
     """Return whether a step changes its node, or sends a message."""
-    return after != before or any(isinstance(output, Send) for output in outputs)
+    return not are_same(after, before) or any(isinstance(output, Send) for output in outputs)
 
 
 class Clock:
@@ -84,7 +85,7 @@ class Clock:
         timers = self.timers.get(node)
         if timers is None or event not in (timers.collection, timers.time_out):
             return f"node {node} runs no such timer"
-        length = TIMEOUT if event == timers.time_out else COLLECTION
+        length = TIMEOUT if are_same(event, timers.time_out) else COLLECTION
         if timers.started > 0 and self.time < timers.started + length:
             return f"this timer of node {node} runs until time {timers.started + length}"
         return None
@@ -94,9 +95,9 @@ class Clock:
         if self.time == 0:
             return
         node = after.node
-        for message in self.in_flight:
-            if message.node == node and message.event == event:
-                self.in_flight.remove(message)
+        for place, message in enumerate(self.in_flight):
+            if message.node == node and are_same(message.event, event):
+                del self.in_flight[place]
                 break
         for output in outputs:
             if isinstance(output, Send):
@@ -116,9 +117,9 @@ class Clock:
             return
         events = collection_timer(config, state), time_out(config, state)
         timers = self.timers.get(node)
-        if timers is None or timers[:2] != events or event == timers.time_out:
+        if timers is None or not are_same(timers[:2], events) or are_same(event, timers.time_out):
             self.timers[node] = RunningTimers(*events, self.time)
-        elif event == timers.collection:
+        elif are_same(event, timers.collection):
             self.timers[node] = timers._replace(is_closed=True)
 
     def due(self, states: Mapping[int, NodeState]) -> Iterator[tuple[int, Event]]:

@@ -14,6 +14,7 @@ from poqi_core.node.step_outputs import Send
 from poqi_core.runs.faults_and_networks import has_rounds
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
+from poqi_core.sameness import are_same
 from poqi_traces.trace import Trace
 
 
@@ -59,7 +60,7 @@ def causes(executed_steps: Sequence[ExecutedStep], network: str) -> list[Causes]
                 ][-1:]
             others += [signed[quote] for quote in quoted(event.message) if quote in signed]
         found.append(Causes(sendings[0] if sendings else None, tuple(others)))
-        if after != before:
+        if not are_same(after, before):
             changed[node] = index
         for output in outputs:
             if isinstance(output, Send):
@@ -104,7 +105,11 @@ def steps_behind_violation(trace: Trace, executed_steps: Sequence[ExecutedStep])
     if trace.run.loop is not None:  # A loop may only send messages again.
         return range(len(executed_steps))
     if entry.when_stuck:
-        return {index for index, step in enumerate(executed_steps) if step.after != step.before}
+        return {
+            index
+            for index, step in enumerate(executed_steps)
+            if not are_same(step.after, step.before)
+        }
     # For each node, the last step that changed anything on which the property depends.
     last: dict[int, int] = {}
     for index, step in enumerate(executed_steps):

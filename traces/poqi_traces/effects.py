@@ -8,6 +8,7 @@ from collections.abc import Iterable, Sequence
 
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import AppliedRule, IgnoredEvent, Output
+from poqi_core.sameness import are_same
 
 _REMARKS = AppliedRule, IgnoredEvent
 """The outputs that only explain a step.  Neither a node nor a property sees them."""
@@ -23,9 +24,9 @@ def has_effect(before: NodeState, after: NodeState, outputs: Sequence[Output]) -
     for output in outputs:  # Searches ask millions of times, and a generator takes twice as long.
         if not isinstance(output, _REMARKS):
             return True
-    return after is not before and after != before
+    return after is not before and not are_same(after, before)
 
 
 def is_only_answered(before: NodeState, after: NodeState, outputs: Sequence[Output]) -> bool:
     """Return whether such an event counts, although it leaves the state as it is."""
-    return after == before and has_effect(before, after, outputs)
+    return are_same(after, before) and has_effect(before, after, outputs)

@@ -15,6 +15,8 @@ from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import Decided, DecisionRule, Settled, Undecided
 from poqi_core.protocols.outcome_from_evidence import Fact, SampleOutcome, compute_outcome
 from poqi_core.runs.lock_step_rounds import RoundRules
+from poqi_core.runs.possible_events import Execution
+from poqi_core.sameness import NoKeyError
 from poqi_traces.text.words import evidence_letters
 
 
@@ -84,16 +86,20 @@ def blame_outcome(error: BaseException) -> OutcomeTypeError | None:
     """Return the wrong result of an outcome that is behind ``error``; None if there is none.
 
     The core uses a result before its caller can check it: ``settle`` takes it apart, and lock-step
-    rounds look ahead with steps of their own, whose results they hash.
+    rounds look ahead with steps of their own, whose results need keys.
     """
-    if not isinstance(error, AttributeError | TypeError):
+    if not isinstance(error, AttributeError | TypeError | NoKeyError):
         return error if isinstance(error, OutcomeTypeError) else None
     try:
         for frame, _ in walk_tb(error.__traceback__):
             match frame.f_code.co_name, dict(frame.f_locals):
                 case "settle", {"node": Node() as node, "evidence": evidence}:
                     checked_outcome(node.config, node.state, node.state.sample, evidence)
-                case _, {"self": RoundRules(_run=run), "before": before, "outputs": outputs}:
+                case _, {
+                    "self": RoundRules(_run=run) | Execution(run=run),
+                    "before": before,
+                    "outputs": outputs,
+                }:
                     check_settled(run.config, before, outputs)
     except Exception as cause:  # An outcome that raises has no result to blame.
         return cause if isinstance(cause, OutcomeTypeError) else None
@@ -105,7 +111,7 @@ def blaming_outcome() -> Iterator[None]:
     """Replace an error of the block by the wrong result of an outcome that is behind it, if any."""
     try:
         yield
-    except (AttributeError, TypeError) as error:
+    except (AttributeError, TypeError, NoKeyError) as error:
         if (wrong := blame_outcome(error)) is None:
             raise
         raise wrong from error

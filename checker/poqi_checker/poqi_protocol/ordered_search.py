@@ -41,6 +41,7 @@ from poqi_core.messages.events import Event
 from poqi_core.node.state import NodeState, awaited_sample
 from poqi_core.properties import Property
 from poqi_core.runs.run import Delivery, Run
+from poqi_core.sameness import KeyedNumbering
 
 
 class _State(NamedTuple):
@@ -76,7 +77,7 @@ class OrderedSearch:
         self._rounds = OrderedRounds(self._rules, first.honest)
         self._observers = [RecordObserver(case, properties) for case in cases]
         self._recorder = self._observers[0].recorder
-        self._records: Numbering[Record] = Numbering()
+        self._records: Numbering[Record] = KeyedNumbering()
         self._start = _State(
             self._rounds.start, (self._records.number(Record()),) * len(first.honest)
         )

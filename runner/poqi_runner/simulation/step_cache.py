@@ -21,6 +21,7 @@ from poqi_core.messages.events import Event, Received, Sample
 from poqi_core.messages.message_types import Evidence
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.node.step_outputs import Conflicted, Decided, Output, Rejected, Send, Settled
+from poqi_core.sameness import Key, are_same, key_of
 
 _BLANK_REWARD = cast("Fraction", 1 << 64)  # An int, because hashing a Fraction is slow.
 """Every node's reward in blank books."""
@@ -114,11 +115,11 @@ class StepCache:
     def __init__(self, config: Config) -> None:
         self._config = config
         self._blank_books = (_BLANK_REWARD,) * config.nodes, (None,) * config.nodes, ()
-        self._states: dict[NodeState, CachedState] = {}
-        self._events: dict[Event, Event] = {}
+        self._states: dict[Key, CachedState] = {}
+        self._events: dict[Key, Event] = {}
         self._inputs: dict[tuple[int, Label], Event] = {}
         self._waiting: dict[tuple[int, int, int], CachedState] = {}
-        self._effects: dict[object, object] = {}
+        self._effects: dict[Key, object] = {}
         self._renumbered: dict[tuple[CachedState, int, int], CachedState] = {}
         self._without_proofs: dict[CachedState, CachedState] = {}
 
@@ -127,11 +128,11 @@ class StepCache:
         return len(self._states)
 
     def event(self, event: Event) -> Event:
-        """Intern an event: return one canonical object for all equal events.
+        """Intern an event: return one canonical object for all events with the same key.
 
         Its ``id`` can then serve as a fast cache key.
         """
-        return self._events.setdefault(event, event)
+        return self._events.setdefault(key_of(event), event)
 
     def input(self, sample: int, label: Label) -> Event:
         """Return the interned event in which a node's network gives ``label`` to ``sample``."""
@@ -142,12 +143,12 @@ class StepCache:
 
     def state(self, state: NodeState) -> CachedState:
         """Return the cache entry for ``state``; states that differ only in their books share it."""
-        if _books(state) != self._blank_books:
+        if not are_same(_books(state), self._blank_books):
             rewards, heard, conflicts = self._blank_books
             state = state._replace(rewards=rewards, heard=heard, conflicts=conflicts)
-        cached = self._states.get(state)
+        cached = self._states.get(key := key_of(state))
         if cached is None:
-            cached = self._states[state] = CachedState(state)
+            cached = self._states[key] = CachedState(state)
         return cached
 
     def waiting_state(self, node: int, view: int, sample: int) -> CachedState:
@@ -200,13 +201,13 @@ class StepCache:
     ) -> BookEntry | None:
         """Return what a step did with blank books; None if it does not concern the books."""
         ends = tuple([output for output in outputs if isinstance(output, Decided | Rejected)])
-        if _books(after) == _books(before) and after.sample == before.sample and not ends:
+        if are_same(_books(after), _books(before)) and after.sample == before.sample and not ends:
             return None
         effect: object | None = None
         # The end of a view can change real rewards although it leaves blank ones as they are.
-        if ends or after.rewards != before.rewards:
+        if ends or not are_same(after.rewards, before.rewards):
             effect = after.rewards, ends
-            effect = self._effects.setdefault(effect, effect)
+            effect = self._effects.setdefault(key_of(effect), effect)
         heard = {node: label for node, label in enumerate(after.heard) if label is not None}
         decided = tuple([output for output in ends if isinstance(output, Decided)])
         settled: Evidence = ()

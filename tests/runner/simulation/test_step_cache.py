@@ -8,12 +8,25 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from poqi_core import EXPERIMENTS, HARDENED, LITERAL, PAPER, SYNCHRONOUS, Config, Readings
+from poqi_core import (
+    EXPERIMENTS,
+    HARDENED,
+    LITERAL,
+    PAPER,
+    SYNCHRONOUS,
+    Config,
+    Readings,
+    Received,
+    initial,
+)
+from poqi_core.messages.message_types import PrePrepare
 from poqi_core.messages.prediction import ABSTAINS
+from poqi_core.protocols import published
 from poqi_runner.simulation import network, step_cache
 from poqi_runner.simulation.attacks import ATTACKS, NOBODY, Attack, Equivocating
 from poqi_runner.simulation.network import NETWORKS, RandomOrder, SendingOrder
 from poqi_runner.simulation.run import SimulatedRun, Simulation
+from tests.checker.helpers.edited_functions import edit
 from tests.runner.helpers.made_up_outputs import vectors_of
 
 READINGS = {
@@ -139,3 +152,15 @@ def test_a_sample_that_went_alike_before_causes_no_cache_miss() -> None:
     """
     period = [[0, 1, 2, 3], [0, 0, 0, 0]] * 4
     assert core_steps(period * 3) == core_steps(period * 20)
+
+
+def test_the_cache_takes_no_state_or_message_for_an_equal_one(monkeypatch) -> None:
+    """The edit answers only if the state and the proposal both have a truth value."""
+    config = Config(4, 1)
+    told = "isinstance(node.state.answered[0], bool) and isinstance(message.reward, bool)"
+    edit(monkeypatch, published, "on_preprepare", "message.label == label_of(own)", told)
+    cache = step_cache.StepCache(config)
+    for mark, reward in (1, 1), (True, 1), (1, True), (True, True):
+        cached = cache.state(initial(config, 1)._replace(prediction=0, answered=(mark,)))
+        taken = cache.compute(cached, cache.event(Received(0, PrePrepare(0, 0, 0, reward))))
+        assert taken.after.state.log.agreed == (mark is reward is True)

@@ -15,6 +15,7 @@ from poqi_core.node.step_outputs import Send
 from poqi_core.properties import Property
 from poqi_core.runs.possible_events import ExecutedStep, Execution
 from poqi_core.runs.run import Delivery, Run
+from poqi_core.sameness import are_same
 from poqi_core.step import step
 from poqi_traces.causes import causes
 from poqi_traces.counterfactuals.trials import Trials
@@ -65,7 +66,7 @@ class MissingMessageTests:
         """``(receiver, kind of message)`` -> the rounds in which such a message had an effect."""
         for index, (delivery, before, after, _, _) in enumerate(steps):
             self._own[delivery.node].append(index)
-            if isinstance(event := delivery.event, Received) and after != before:
+            if isinstance(event := delivery.event, Received) and not are_same(after, before):
                 key = delivery.node, kind_of(event.sender, event.message)
                 self._arrived.setdefault(key, []).append(delivery.round)
 
@@ -165,7 +166,7 @@ class MissingMessageTests:
             for index, (delivery, before, after, _, _) in enumerate(self._steps)
             if isinstance(delivery.event, TimeOut)
             and delivery.event.view == view
-            and after != before
+            and not are_same(after, before)
             if self._state(late.sender, index).view < view
         ]
 

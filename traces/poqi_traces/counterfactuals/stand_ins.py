@@ -32,6 +32,7 @@ from poqi_core.node.step_outputs import Output, Send
 from poqi_core.protocols.running_timers import duration, running_timers
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Delivery, Run
+from poqi_core.sameness import are_same
 from poqi_traces.poqi_run import PoqiRun
 from poqi_traces.shrinking.guided_replay import GuidedReplay, kind_of
 from poqi_traces.shrinking.plans import is_lie
@@ -204,7 +205,7 @@ class ReplayWithStandIns(GuidedReplay):
             is_too_far = _is_past(after, wanted.message) and not _sends(
                 option.node, outputs, wanted
             )
-            if after != states[option.node] and not is_too_far:
+            if not are_same(after, states[option.node]) and not is_too_far:
                 return option
         return None
 

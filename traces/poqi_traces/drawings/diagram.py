@@ -18,6 +18,7 @@ from poqi_core.history import EVERY_FACET, Record, extend_record
 from poqi_core.messages.events import Received
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
+from poqi_core.sameness import are_same
 from poqi_traces.broadcast_lies import find_broadcast_lies
 from poqi_traces.causes import causes
 from poqi_traces.drawings.presentation import with_attributes
@@ -407,7 +408,7 @@ def _row(trace: Trace, step: Step, executed: ExecutedStep, sending: int | None) 
         step.sent,
         arrivals,
         is_bold=_changes_record(executed),
-        is_idle=executed.after == executed.before,
+        is_idle=are_same(executed.after, executed.before),
         heading=time_in_words(trace.run, step.round),
     )
 

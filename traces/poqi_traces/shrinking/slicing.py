@@ -16,6 +16,7 @@ from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import Send
 from poqi_core.properties import Property
 from poqi_core.runs.run import Delivery, Run
+from poqi_core.sameness import are_same
 from poqi_core.step import step
 from poqi_traces.poqi_run import PoqiRun
 
@@ -71,7 +72,7 @@ def _can_do(
 ) -> bool:
     """Return whether a node in ``state`` fulfils its ``duties``, which are listed last first."""
     for duty in reversed(duties):
-        if state == duty.before:
+        if are_same(state, duty.before):
             return True
         spend()
         state, outputs = step(run.config, state, duty.event)

@@ -40,6 +40,7 @@ from poqi_core.node.step_outputs import (
 )
 from poqi_core.protocols.protocol_choice import leader_of
 from poqi_core.runs.possible_events import ExecutedStep
+from poqi_core.sameness import are_same
 from poqi_traces.broadcast_lies import find_broadcast_lies
 from poqi_traces.text.crashes import CutMessage, find_crashes
 from poqi_traces.text.explanation import Miscount, miscounts, quorum_of
@@ -123,7 +124,11 @@ def episodes(
             node, event = step.node % config.nodes, taken.delivery.event
             if isinstance(event, Crash):
                 continue
-            if event in broadcasts and taken.after == taken.before and trace.breach is not None:
+            if (
+                event in broadcasts
+                and are_same(taken.after, taken.before)
+                and trace.breach is not None
+            ):
                 continue  # The lie belongs to the view in which it has an effect.
             about = getattr(event, "message", event)
             episode = episode_of(taken.before, about)
@@ -175,9 +180,11 @@ def _add_lies(
         if isinstance(event.message, LABEL_MESSAGES) and not config.uses_evidence:
             own = 0, view_of(event.message)
             # A node that neither keeps nor ignores a message of another view acts on it here.
-            if own in story and (event in taken.after.early or taken.after == taken.before):
+            if own in story and (event in taken.after.early or are_same(taken.after, taken.before)):
                 place = own
-        is_idle = event in broadcasts and taken.after == taken.before and trace.breach is not None
+        is_idle = (
+            event in broadcasts and are_same(taken.after, taken.before) and trace.breach is not None
+        )
         receivers = trace.run.honest if event in broadcasts else (step.node % config.nodes,)
         lies = needed if step.needed and not is_idle else others
         lies += [(place, step.byzantine, to, event.message) for to in receivers]

@@ -32,6 +32,7 @@ from poqi_core.node.step_outputs import AppliedRule, Decided, DecisionRule, Reje
 from poqi_core.protocols.protocol_choice import leader_of
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Run
+from poqi_core.sameness import are_same
 from poqi_traces.broadcast_lies import find_broadcast_lies
 from poqi_traces.causes import causes
 from poqi_traces.counterfactuals.conflicts import find_resolutions
@@ -101,7 +102,7 @@ def miscounts(
         sending = executed[cause.sending]
         begun = sending.delivery.event
         sent_for = begun.index if isinstance(begun, Sample) else sending.before.sample
-        if sent_for != taken.before.sample and taken.after != taken.before:
+        if sent_for != taken.before.sample and not are_same(taken.after, taken.before):
             sender, receiver = event.sender % config.nodes, step.node % config.nodes
             found.append(Miscount(sender, receiver, event.message, sent_for, taken.before.sample))
     return found

@@ -78,6 +78,7 @@ from poqi_core.node.step_outputs import (
 from poqi_core.protocols.protocol_choice import leader_of
 from poqi_core.runs.possible_events import ExecutedStep
 from poqi_core.runs.run import Delivery, Run
+from poqi_core.sameness import are_same
 from poqi_traces.itf.unknown_rules import knows_rules
 from poqi_traces.text.names import in_own_names
 from poqi_traces.text.words import (
@@ -330,7 +331,7 @@ def changes(
     for output in outputs:
         if isinstance(output, IgnoredEvent):
             yield f"ignores it: {output.reason.value}"
-    if before == after and any(isinstance(output, Send) for output in outputs):
+    if are_same(before, after) and any(isinstance(output, Send) for output in outputs):
         yield "repeats what it has sent"
     if AppliedRule(Clause.OTHER_VIEW) in outputs:
         yield "objects to the label in another view's proposal"

@@ -68,6 +68,7 @@ from poqi_core.node.step_outputs import AppliedRule, IgnoredEvent, Send
 from poqi_core.protocols.protocol_choice import protocol_of
 from poqi_core.protocols.running_timers import duration
 from poqi_core.runs.run import Run
+from poqi_core.sameness import NoKeyError, are_same, distinct, key_of
 from poqi_core.step import step
 
 _KINDS = {"view": "view", "opened": "view", "sample": "sample", "index": "sample"}
@@ -266,9 +267,10 @@ class AnySampleSteps(AbstractSteps):
                 writes[_REWARDS] = None
             outputs = tuple([_convert(self._config, one, _make_plain) for one in outputs])
             try:
-                hash((*writes.values(), outputs))  # An opaque number has no hash.
-            except UnsupportedError:
+                key_of((*writes.values(), outputs))
+            except NoKeyError:  # An opaque number has no key.
                 _refuse_stored_numbers(writes, outputs)
+                self.encode(writes.items())  # This names the field.
                 raise
             return writes, outputs
 
@@ -308,7 +310,7 @@ class AnySampleSteps(AbstractSteps):
             plain = (_convert(self._config, timer, offset_of) for timer in timers)
             return awaited is None, *durations, *plain
 
-        if not get(_SAMPLE) and len(set(self._list_branches(run))) > 1:
+        if not get(_SAMPLE) and len(distinct(self._list_branches(run))) > 1:
             advice = "a node's timers must depend neither on rewards nor on config.is_last"
             _fail(Status.NEEDS_NUMBER, "", "function timers or awaited_sample", advice)
 
@@ -340,14 +342,14 @@ class AnySampleSteps(AbstractSteps):
             lie = message_of(content, liar, config.primary(view), view, named)
             known += (Received(liar, one) for one in list_variants(lie, case))
         for view in views:
-            ignored = {one: None for e in (*known, *forged) for one in _move(config, e, view)}
-            ignored = {(event, reach): None for event, reach in ignored if any(reach)}
-            ignored |= {(one, _EXACT): None for one in forged if _view_of(one) == view}
+            moved = (one for event in (*known, *forged) for one in _move(config, event, view))
+            ignored = [(event, reach) for event, reach in moved if any(reach)]
+            ignored += [(one, _EXACT) for one in forged if _view_of(one) == view]
             for node, (event, reach) in product(run.running, self._select_new(view, ignored)):
                 self._check_always_ignored({_NODE: node, _VIEW: view, _SAMPLE: 0}, event, reach)
         # No sample is due after the last one.
         known = [event for event in (*known, *forged) if not isinstance(event, Sample)]
-        ignored = {one: None for event in known for one in _move(config, event, run.start_view)}
+        ignored = [one for event in known for one in _move(config, event, run.start_view)]
         for state, (event, reach) in product(
             map(run.initial_state, run.running), self._select_new(None, ignored)
         ):
@@ -359,8 +361,9 @@ class AnySampleSteps(AbstractSteps):
     def _select_new(
         self, view: int | None, events: Iterable[tuple[Event, _Reach]]
     ) -> list[tuple[Event, _Reach]]:
-        new = [event for event in events if (view, event) not in self._checked]
-        self._checked.update((view, event) for event in new)
+        keyed = {key_of((view, event)): event for event in events}
+        new = [event for key, event in keyed.items() if key not in self._checked]
+        self._checked.update(keyed)
         return new
 
     def _check_always_ignored(self, known: Writes, event: Event, reach: _Reach) -> None:
@@ -416,9 +419,8 @@ def _require_state(state: NodeState, wanted: NodeState) -> None:
     """Refuse the first field in which ``state``, or a value in its pools, is not as wanted."""
     pairs = zip(_FIELDS, state + state.log, wanted + wanted.log, strict=True)
     for name, value, right in pairs:
-        if name != "log" and (list(value.values) if isinstance(value, Pool) else [value]) != [
-            right
-        ]:
+        values = value.values if isinstance(value, Pool) else [value]
+        if name != "log" and not are_same(tuple(values), (right,)):
             _fail(Status.KEEPS_STATE, name)
 
 

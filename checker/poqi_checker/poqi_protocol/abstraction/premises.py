@@ -25,6 +25,7 @@ from poqi_core.config import Config
 from poqi_core.messages.events import Event
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import Output
+from poqi_core.sameness import Key, distinct, key_of
 
 _ALWAYS_READ = [NodeState._fields.index(name) for name in ("node", "view")]
 
@@ -38,7 +39,7 @@ class _OpaqueConfig(ConfigWithStep):
         return AnySampleSteps(self, ())
 
     @cached_property
-    def _known(self) -> dict[Event, dict[tuple[int, ...], dict[Hashable, Written]]]:
+    def _known(self) -> dict[Key, dict[tuple[int, ...], dict[Key, Written]]]:
         """An event -> the places that its step has read -> the values there -> the result."""
         return defaultdict(lambda: defaultdict(dict))
 
@@ -47,13 +48,13 @@ class _OpaqueConfig(ConfigWithStep):
         if state.sample:
             return state, HAS_LEFT
         flat = state + state.log
-        tables = self._known[event]
+        tables = self._known[key_of(event)]
         for places, table in tables.items():
-            if known := table.get(itemgetter(*places)(flat)):
+            if known := table.get(key_of(itemgetter(*places)(flat))):
                 break
         else:
             places, known = self._learn(state, event)
-            tables[places][itemgetter(*places)(flat)] = known
+            tables[places][key_of(itemgetter(*places)(flat))] = known
         writes, outputs = known
         if not writes:
             return state, outputs
@@ -71,10 +72,10 @@ class _OpaqueConfig(ConfigWithStep):
         places = tuple(sorted(read))
         if len(branches) == 1 and len(branches[0][1]) == 1:  # There is nothing to merge.
             return places, branches[0]
-        alike = [*dict.fromkeys((tuple(writes.items()), outputs) for writes, outputs in branches)]
+        alike = distinct((tuple(writes.items()), outputs) for writes, outputs in branches)
         # A node and its twin take the same branch, but not all nodes and views do.
         writes, _ = alike[(state.node + state.view) % len(alike)]
-        result = dict(writes), tuple(dict.fromkeys(one for _, some in alike for one in some))
+        result = dict(writes), tuple(distinct(one for _, some in alike for one in some))
         return places, result
 
 

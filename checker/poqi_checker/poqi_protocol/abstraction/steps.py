@@ -57,12 +57,17 @@ from poqi_checker.poqi_protocol.stand_ins.step_memory import (
     mask_of,
 )
 from poqi_core.config import Config
+from poqi_core.interning import Numbering
 from poqi_core.messages.events import Event
 from poqi_core.misbehaviour import without_reward
 from poqi_core.node.state import NodeState, ViewLog, awaited_sample, finished
 from poqi_core.node.step_outputs import Output, Send
 from poqi_core.protocols.running_timers import added_timers, duration, round_end, running_timers
+from poqi_core.sameness import KeyedNumbering, Unique, key_of
 from poqi_core.step import step
+
+type _Result = tuple[tuple[tuple[int, Hashable], ...], tuple[Output, ...]]
+"""What a run of ``step`` writes into the exact fields, and its outputs."""
 
 
 class _UnchosenError(BaseException):
@@ -83,12 +88,13 @@ def _refuse_field(*_: object) -> NoReturn:
     raise UnsupportedError(Status.NEEDS_FIELD)
 
 
-class Pool:
+class Pool(Unique):
     """The values that a node's field can have in a ``view``, after so many ``writes`` in it."""
 
     def __init__(self, view: Hashable, writes: int) -> None:
         self.view, self.writes = view, writes
-        self.values: dict[Hashable, None] = {}  # Unlike a set, a dictionary keeps the order.
+        self.numbering: Numbering[Hashable] = KeyedNumbering()
+        self.values = self.numbering.values
         self.readers: dict[Transition, None] = {}
 
 
@@ -140,15 +146,15 @@ class AbstractSteps(StepMemory):
                 raise UnsupportedError(Status.FIELD_DECIDES_STEP)
         return transition
 
-    def settle(self) -> set[Event]:
+    def settle(self) -> list[Event]:
         """Run the readers of grown pools again; return the events with a changed transition."""
-        changed = set()
+        changed = []
         while self._unsettled:
             old = next(iter(self._unsettled))
             del self._unsettled[old]
             new = self._run_on_pools(old.flat, old.event)
-            if new.read != old.read or set(new.branches) != set(old.branches):
-                changed.add(old.event)
+            if new.read != old.read or {*map(key_of, new.branches)} != {*map(key_of, old.branches)}:
+                changed.append(old.event)
                 for place in old.read.intersection(self._abstracted):
                     del _pool_at(old.flat, place).readers[old]
                 self._unsettled.pop(old, None)
@@ -166,8 +172,9 @@ class AbstractSteps(StepMemory):
         Raises:
             UnsupportedError: they could tell an abstract state from a real one.
         """
-        if any(itemgetter(*places)(state) in seen for places, seen in self._seen_outside.items()):
-            return
+        for places, seen in self._seen_outside.items():
+            if key_of(itemgetter(*places)(state)) in seen:
+                return
         read = {NODE}
 
         def get(place: int) -> Hashable:
@@ -176,7 +183,7 @@ class AbstractSteps(StepMemory):
 
         self._run_readers(get)
         places = tuple(sorted(read))
-        self._seen_outside[places].add(itemgetter(*places)(state))
+        self._seen_outside[places].add(key_of(itemgetter(*places)(state)))
 
     def _run_readers(self, get: Reader) -> None:
         config, state = self._config, self._stand_in_with_log(get)
@@ -198,7 +205,7 @@ class AbstractSteps(StepMemory):
         """Add ``values`` to a pool, and return it."""
         pool = self._pools.setdefault((node, place, view, writes), Pool(view, writes))
         size = len(pool.values)
-        pool.values |= dict.fromkeys(values)
+        pool.numbering.mask(values)
         if len(pool.values) > size:
             self._unsettled |= pool.readers
         return pool
@@ -212,11 +219,12 @@ class AbstractSteps(StepMemory):
     def _run_on_pools(self, flat: Flat, event: Event) -> Transition:
         """Run ``event`` for every choice from the pools that it reads, and fill the next pools."""
         transition = Transition(flat, event, {NODE}, [])
-        alike = defaultdict(list)
+        results, alike = KeyedNumbering[_Result](), defaultdict(list)
         for chosen, writes, outputs in list(self._run(flat, event, {}, transition.read)):
+            self.encode(writes.items())  # This names a field that has no key.
             left = {place: writes.pop(place) for place in self._abstracted if place in writes}
-            alike[tuple(sorted(writes.items())), outputs].append((chosen, left))
-        for (exact, outputs), runs in alike.items():
+            alike[results.number((tuple(sorted(writes.items())), outputs))].append((chosen, left))
+        for (exact, outputs), runs in zip(results.values, alike.values(), strict=True):
             writes = dict(exact)
             for place in self._abstracted:
                 if VIEW in writes or any(place in left for _, left in runs):

@@ -19,6 +19,7 @@ from poqi_core.properties import Property
 from poqi_core.runs.endless_runs import violation_in_the_end
 from poqi_core.runs.possible_events import ExecutedStep, Execution
 from poqi_core.runs.run import Delivery, Run
+from poqi_core.sameness import are_same
 from poqi_core.step import step
 from poqi_traces.effects import has_effect
 from poqi_traces.outcome_types import blame_outcome, check_settled
@@ -261,7 +262,8 @@ def up_to_violation(run: Run, entry: Property) -> Run:
             sender = delivery.event.sender if isinstance(delivery.event, Received) else None
             asked = run.losses > 0 or not {delivery.node, sender} <= {None, *run.honest}
             # An ordered run also lists events that change nothing, even after its deadlock.
-            if run.has_rounds and execution.effect(delivery)[0] == execution.states[delivery.node]:
+            state = execution.states[delivery.node]
+            if run.has_rounds and are_same(execution.effect(delivery)[0], state):
                 asked = True
         if asked and is_violated(execution, entry):
             if not entry.when_stuck or violation_in_the_end(execution, entry) is not None:

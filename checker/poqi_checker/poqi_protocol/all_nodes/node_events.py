@@ -16,6 +16,7 @@ from poqi_core.messages.events import Received, RoundEnded, Sample
 from poqi_core.messages.quoted_signatures import Statement
 from poqi_core.node.step_outputs import Output, Send
 from poqi_core.runs.lock_step_rounds import NodeInRound
+from poqi_core.sameness import KeyedNumbering
 from poqi_traces.effects import has_effect
 
 type Lies = Callable[[Instance], Iterable[tuple[Received, tuple[Statement, ...]]]]
@@ -55,7 +56,7 @@ class NodeEvents:
         """Whether a node in a state ignores a message, now and in all later states."""
         self._skips_idle = instance.config.has_broadcast and premise is not None
         """With broadcast, an event that has no effect now has none later in the round either."""
-        self._signed: Numbering[Statement] = Numbering()
+        self._signed: Numbering[Statement] = KeyedNumbering()
         self.tried = cache(self._try_lies)
         """Node state -> its lies with results, and its noted ones with their next states."""
         self._lies: dict[int, list[int]] = {}

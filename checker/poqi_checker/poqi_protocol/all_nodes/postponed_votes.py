@@ -7,6 +7,7 @@ from poqi_core.messages.events import Event, Received
 from poqi_core.messages.message_types import Commit, Prepare
 from poqi_core.messages.prediction import Label, label_of
 from poqi_core.node.state import NodeState
+from poqi_core.sameness import are_same
 
 _TallyName = tuple[type, Label, Label]
 """The type of a vote, the label that the primary has proposed, and the final label."""
@@ -42,7 +43,7 @@ def find_voters(state: NodeState, vote: Event) -> int:
 def is_only_counted(before: NodeState, after: NodeState, vote: Event) -> bool:
     """Return whether two states differ only in that the sender of ``vote`` has joined its tally."""
     name = _name_tally(vote)
-    if name is None or _without_tallies(after) != _without_tallies(before):
+    if name is None or not are_same(_without_tallies(after), _without_tallies(before)):
         return False
     assert isinstance(vote, Received)
     tallies = _list_tallies(before)

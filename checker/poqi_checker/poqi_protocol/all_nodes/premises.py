@@ -30,6 +30,7 @@ from poqi_checker.system import Ignored, Outcome
 from poqi_core.config import Config
 from poqi_core.messages.events import Received
 from poqi_core.node.step_outputs import Output
+from poqi_core.sameness import Key, are_same, key_of
 from poqi_core.step import step
 from poqi_traces.effects import has_effect, results_in
 
@@ -135,7 +136,7 @@ def _acts_alike_with_late_votes(walk: Walk, random: Random) -> bool:
         walk.state, outputs = step(config, before, event)
         told: tuple[Output, ...] = ()
         if isinstance(event, Received) and event.sender in liars and not _results(outputs):
-            if walk.state != before:
+            if not are_same(walk.state, before):
                 held.append(event)
         else:
             copy, told = step(config, copy, event)
@@ -151,12 +152,12 @@ def _acts_alike_with_late_votes(walk: Walk, random: Random) -> bool:
     return True
 
 
-def _results(outputs: Iterable[Output]) -> Counter[Output]:
+def _results(outputs: Iterable[Output]) -> Counter[Key]:
     """Return the messages, decisions and other results of a step as a multiset.
 
     Signers of certificates are anonymised, since only their number matters.
     """
-    return Counter(map(anonymous_output, results_in(outputs)))
+    return Counter(key_of(anonymous_output(one)) for one in results_in(outputs))
 
 
 @cached_on_disk

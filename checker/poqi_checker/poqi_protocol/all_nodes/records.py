@@ -6,6 +6,7 @@ from typing import NamedTuple
 from poqi_core.history import Facet, Record, extend_record
 from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import AppliedRule, IgnoredEvent, Output
+from poqi_core.sameness import Key, KeyedNumbering, key_of
 
 REMARKS: tuple[type[Output], ...] = AppliedRule, IgnoredEvent
 """The outputs that no property can observe."""
@@ -21,6 +22,19 @@ class Facts(NamedTuple):
     outputs: tuple[Output, ...]
     after: NodeState
     can_recur: bool = False
+
+
+class ObservedNumbering[Value](KeyedNumbering[Value]):
+    """A numbering that can also take what an observer has collected in a set.
+
+    The order of such a set is the checker's own, and no property depends on it.
+    """
+
+    def _key(self, value: Value) -> Key:
+        if isinstance(value, frozenset):
+            return frozenset(map(key_of, value))
+        key: Key = super()._key(value)
+        return key
 
 
 class Recorder:

@@ -6,7 +6,7 @@ its state has.  A search may forget such a message, as long as no node goes back
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence
-from functools import cache
+from functools import cache, lru_cache
 from itertools import groupby
 from typing import NamedTuple, cast
 
@@ -28,6 +28,7 @@ from poqi_core.node.state import NodeState
 from poqi_core.node.step_outputs import Output, Send
 from poqi_core.runs.lock_step_rounds import Effect, NodeInRound, waits
 from poqi_core.runs.run import Run
+from poqi_core.sameness import KeyedNumbering
 
 _LIES_BETWEEN_CHECKS = 256
 
@@ -94,12 +95,12 @@ class RememberedRules(SharedRules):
         """A stage, and the identity of a list of lies -> those that can count there."""
         self._lists: dict[int, Sequence[int]] = {}
         self._awaited: dict[Code, dict[Code, int]] = {}
-        self._kinds_of_awaited: Numbering[Hashable] = Numbering()
+        self._kinds_of_awaited: Numbering[Hashable] = KeyedNumbering()
         self._noted: dict[tuple[int, int], dict[int, int]] = {}
         """A state and a list of lies -> the noted ones, of which ``effect`` need not know."""
         self._may_count: dict[tuple[Code, int], bool] = {}
         self._stale: dict[tuple[Code, int], bool] = {}
-        self._ignored_from = cache(self.steps.is_ignored_from)
+        self._ignored_from = lru_cache(maxsize=None, typed=True)(self._find_ignored_from)
         real = [self.states.values[here.state] for here in self.start]
         for number, state in enumerate(real):
             self._codes[number] = code = self.steps.encode(enumerate(flatten(state)))
@@ -268,9 +269,11 @@ class RememberedRules(SharedRules):
         if (is_stale := self._stale.get(key)) is None:
             run, now = self._run, self.states.values[state]
             end = run.start_view + cast("int", run.views) * len(run.predicted)
-            event = self.events.values[message]
             is_stale = self._stale[key] = all(
-                self._ignored_from(now.node, now.view, sample, event, end)
+                self._ignored_from(now.node, now.view, sample, message, end)
                 for sample in range(now.sample, len(run.predicted) + 1)
             )
         return is_stale
+
+    def _find_ignored_from(self, node: int, view: int, sample: int, event: int, end: int) -> bool:
+        return self.steps.is_ignored_from(node, view, sample, self.events.values[event], end)

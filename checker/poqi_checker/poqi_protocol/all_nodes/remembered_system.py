@@ -4,14 +4,15 @@ The events are those of :mod:`.system`, and a node's state is its number in
 :mod:`.remembered_rules`.  So no event is skipped or forgotten because the rules say so.
 """
 
-from collections.abc import Collection, Iterable, Sequence
-from functools import cache
+from collections.abc import Collection, Hashable, Iterable, Sequence
 
-from poqi_checker.poqi_protocol.all_nodes.records import Facts
+from poqi_checker.poqi_protocol.all_nodes.records import Facts, ObservedNumbering
 from poqi_checker.poqi_protocol.all_nodes.remembered_rules import RememberedRules
 from poqi_checker.poqi_protocol.all_nodes.system import HonestMessage, PoqiSystem, PossibleEvent
 from poqi_checker.system import Listener, Outcome, System
+from poqi_core.interning import Numbering
 from poqi_core.messages.events import Received
+from poqi_core.sameness import key_of
 
 
 class _CountingEvents:
@@ -50,9 +51,9 @@ class RememberedSystem(System[int, PossibleEvent, HonestMessage, Facts]):
         self._system = system
         self._rules = rules = RememberedRules(system.instance.run("asynchronous", ()))
         self._states = rules.states.values
-        self._numbers: dict[int, tuple[int, PossibleEvent]] = {}
-        """The identity of an event, whose hash is slow -> its number in the rules, and itself."""
-        self._arrival = cache(lambda one: rules.events.number(Received(one.sender, one.message)))
+        self._numbers: dict[int, tuple[int, object]] = {}
+        """The identity of an event or a message, whose key is slow -> the number of that event or
+        of the arrival in the rules, and itself."""
 
     @property
     def processes(self) -> Sequence[int]:
@@ -81,6 +82,13 @@ class RememberedSystem(System[int, PossibleEvent, HonestMessage, Facts]):
         """Return the messages of honest nodes that must have been sent before ``event``."""
         return self._system.needs(event)
 
+    def _build_numbering[Value: Hashable](self) -> Numbering[Value]:
+        return ObservedNumbering()
+
+    def occurrence(self, event: PossibleEvent) -> Hashable:
+        """Return the key of ``event``, as no two are outcomes of one random choice."""
+        return key_of(event)
+
     def is_progress(self, event: PossibleEvent) -> bool:
         """Return whether ``event`` must happen eventually; messages of faulty nodes need not."""
         return event.sure
@@ -104,9 +112,12 @@ class RememberedSystem(System[int, PossibleEvent, HonestMessage, Facts]):
         """Return whether ``message`` can still have an effect on the node, now or later."""
         if process not in message.recipients or not self.in_scope(process, state):
             return False
-        return self._system.instance.may_go_back or not self._rules.is_stale(
-            state, self._arrival(message)
-        )
+        if self._system.instance.may_go_back:
+            return True
+        if id(message) not in self._numbers:
+            arrival = Received(message.sender, message.message)
+            self._numbers[id(message)] = self._rules.events.number(arrival), message
+        return not self._rules.is_stale(state, self._numbers[id(message)][0])
 
     def in_scope(self, process: int, state: int) -> bool:
         """Return whether the node is still within the question's limit on views."""

@@ -18,7 +18,7 @@ from poqi_checker.engine.search import StateSpace, Successors
 from poqi_checker.engine.transition_table import acyclic
 from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
 from poqi_checker.poqi_protocol.all_nodes.node_events import NodeEvents
-from poqi_checker.poqi_protocol.all_nodes.records import Facts
+from poqi_checker.poqi_protocol.all_nodes.records import Facts, ObservedNumbering
 from poqi_checker.poqi_protocol.all_nodes.remembered_rules import RememberedRules
 from poqi_checker.poqi_protocol.all_nodes.shared_rules import WORK_OF_AN_EVENT, SharedRules
 from poqi_checker.poqi_protocol.all_nodes.signers import anonymous_output, anonymous_state
@@ -113,7 +113,7 @@ class KnownRounds[Seen: Hashable]:
         is_abridged: True if a record lacks results (:class:`.Recorder`).
     """
 
-    seen: Numbering[Seen] = field(default_factory=Numbering)
+    seen: Numbering[Seen] = field(default_factory=ObservedNumbering)
     snapshots: Numbering[ObservedNode] = field(default_factory=Numbering)
     by_start: dict[tuple[int, int, int], LocalRound] = field(default_factory=dict)
     following: dict[Hashable, Following] = field(default_factory=dict)

@@ -23,6 +23,7 @@ from poqi_core.messages.message_types import (
 from poqi_core.node.state import NodeState, initial
 from poqi_core.node.step_outputs import Output, Send
 from poqi_core.runs.run import Delivery
+from poqi_core.sameness import Key, key_of
 from poqi_core.step import step
 
 
@@ -77,13 +78,14 @@ def with_real_signers(instance: Instance, deliveries: Iterable[Delivery]) -> Ite
     """Replay ``deliveries``, and yield them with the real signers restored in certificates."""
     running = instance.run("", ()).running
     states = {node: initial(instance.config, node, instance.start_view) for node in running}
-    sent: dict[tuple[int, Message], Message] = {}
+    sent: dict[Key, Message] = {}
     for delivery in deliveries:
         event = delivery.event
         if isinstance(event, Received) and event.sender in states:
-            event = replace(event, message=sent[event.sender, event.message])
+            event = replace(event, message=sent[key_of((event.sender, event.message))])
         yield delivery._replace(event=event)
         states[delivery.node], outputs = step(instance.config, states[delivery.node], event)
         for output in outputs:
             if isinstance(output, Send):
-                sent.setdefault((delivery.node, anonymous_message(output.message)), output.message)
+                anonymous = delivery.node, anonymous_message(output.message)
+                sent.setdefault(key_of(anonymous), output.message)

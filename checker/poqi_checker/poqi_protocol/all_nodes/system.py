@@ -19,10 +19,16 @@ from poqi_checker.budget import count_work
 from poqi_checker.instance import Instance
 from poqi_checker.poqi_protocol.adversary.byzantine import byzantine_messages
 from poqi_checker.poqi_protocol.all_nodes.postponed_votes import is_only_counted
-from poqi_checker.poqi_protocol.all_nodes.records import REMARKS, Facts, observed_outputs
+from poqi_checker.poqi_protocol.all_nodes.records import (
+    REMARKS,
+    Facts,
+    ObservedNumbering,
+    observed_outputs,
+)
 from poqi_checker.poqi_protocol.all_nodes.signers import anonymous_output, anonymous_state
 from poqi_checker.system import Ignored, Outcome, System
 from poqi_core.config import Config
+from poqi_core.interning import Numbering
 from poqi_core.messages.events import (
     BallotCollectionClosed,
     BallotTimeOut,
@@ -53,6 +59,7 @@ from poqi_core.node.early_messages import can_affect
 from poqi_core.node.state import NodeState, initial
 from poqi_core.node.step_outputs import IgnoredEvent, Output, Send
 from poqi_core.runs.possible_events import asynchronous_timers
+from poqi_core.sameness import are_same, key_of, require_keys
 from poqi_core.step import step
 from poqi_traces.effects import has_effect
 
@@ -257,6 +264,13 @@ class PoqiSystem(System[NodeState, PossibleEvent, HonestMessage, Facts]):
         """Return the messages of honest nodes that must have been sent before ``event``."""
         return event.quotes if event.packet is None else (event.packet,)
 
+    def _build_numbering[Value: Hashable](self) -> Numbering[Value]:
+        return ObservedNumbering()
+
+    def occurrence(self, event: PossibleEvent) -> Hashable:
+        """Return the key of ``event``, as no two are outcomes of one random choice."""
+        return key_of(event)
+
     def is_progress(self, event: PossibleEvent) -> bool:
         """Return whether ``event`` must happen eventually; messages of faulty nodes need not."""
         return event.sure
@@ -287,6 +301,7 @@ class PoqiSystem(System[NodeState, PossibleEvent, HonestMessage, Facts]):
         """Run the protocol's code on ``event``, and convert the result for the search."""
         count_work(_WORK_OF_A_STEP)
         after, outputs = step(self._config, state, event.event)
+        require_keys(outputs)
         if not self.names_signers:
             after, outputs = anonymous_state(after), tuple(map(anonymous_output, outputs))
         if (told := self.convert(state, event, after, outputs)) is not None:
@@ -308,7 +323,7 @@ class PoqiSystem(System[NodeState, PossibleEvent, HonestMessage, Facts]):
             ):
                 if self._config.uses_evidence or is_only_counted(state, after, received):
                     return None
-        return sends, Facts(facts, after, after == state) if facts else None
+        return sends, Facts(facts, after, are_same(after, state)) if facts else None
 
     def ignores_until_next_stage(self, output: Output) -> bool:
         """Return whether ``output`` marks an event as ignored until the :meth:`stage` changes."""

@@ -23,6 +23,7 @@ from poqi_core.node.counted_messages import Tally
 from poqi_core.node.state import NodeState, finished, initial
 from poqi_core.node.step_outputs import AppliedRule, Output
 from poqi_core.protocols.running_timers import collection_timer, time_out
+from poqi_core.sameness import are_same
 from poqi_traces.effects import results_in
 
 _EVENTS, _IN_A_WALK = 4000, 25
@@ -91,7 +92,7 @@ class _Tree:
             except Exception:  # If a run gets here, the search reports that.
                 continue
             # A timer that only resends has nothing that a test could vary.
-            if after != before or (isinstance(event, Received) and results_in(outputs)):
+            if not are_same(after, before) or (isinstance(event, Received) and results_in(outputs)):
                 walk.move_to(after)
                 latest = self._add(NodeStep(latest, before, event, after, outputs, ()), walk)
 

@@ -49,6 +49,7 @@ from poqi_core.messages.message_types import (
 )
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.readings import Readings
+from poqi_core.sameness import distinct
 
 QUOTED_REWARDS = (Fraction(0), Fraction(1), Fraction(1000))
 """The rewards that liars quote if the rules read them.  These can only show a violation."""
@@ -137,7 +138,7 @@ class OpenField(NamedTuple):
             return tuple(range(labels))
         if self.can_be_exhausted:
             choices, own = self.choices or (), range(labels if self.has_labels else 0)
-            return *choices, *(label for label in own if label not in choices)
+            return tuple(distinct((*choices, *own)))
         return QUOTED_REWARDS if self.is_reward else ()
 
     def watched(self, *, is_varied: bool = False) -> WatchedField:
@@ -219,7 +220,7 @@ def _with_declared_labels(field: OpenField) -> OpenField:
         return field
     # No validation knows the field, so it can also hold an abstention.
     default = () if field.default is MISSING else (field.default,)
-    return field._replace(choices=(*dict.fromkeys((*default, ABSTAINS, *others)),), has_labels=True)
+    return field._replace(choices=tuple(distinct((*default, ABSTAINS, *others))), has_labels=True)
 
 
 def _list_choices(alternatives: Iterable[object]) -> tuple[object, ...] | None:

@@ -38,6 +38,7 @@ from itertools import islice
 from poqi_checker.budget import check_budget
 from poqi_checker.poqi_protocol.all_nodes.node_events import NodeEvents
 from poqi_core.runs.lock_step_rounds import NodeInRound
+from poqi_core.sameness import are_same
 
 
 class QuietLies:
@@ -132,7 +133,7 @@ class QuietLies:
         # A record can depend on the next state, so a step that shows something must have the same.
         shows = self._events.shown(lower, event) is not None
         for upper, up, others in self._rules.list_results(event, uppers):
-            is_same = (outputs is others or outputs == others) and (low == lower) == (up == upper)
+            is_same = (low == lower) == (up == upper) and are_same(outputs, others)
             if not (is_same and (low == up or (not shows and up in self.above(low)))):
                 yield upper
 

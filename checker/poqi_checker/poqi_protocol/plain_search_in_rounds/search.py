@@ -66,6 +66,7 @@ from poqi_core.messages.events import Crash, Received
 from poqi_core.protocols.running_timers import duration
 from poqi_core.runs.lock_step_rounds import NOTHING, NodeInRound
 from poqi_core.runs.run import Run
+from poqi_core.sameness import KeyedNumbering
 
 type LocalState = tuple[NodeInRound, int]
 """A node within a round, and the number of its record."""
@@ -119,7 +120,7 @@ class NodeRounds:
     def __init__(self, events: NodeEvents, facets: Facet) -> None:
         self.events = events
         self.locals: Numbering[LocalState] = Numbering()
-        self.records: Numbering[Record] = Numbering()
+        self.records: Numbering[Record] = KeyedNumbering()
         self.recorder = Recorder(facets)
         self.inboxes = cache(self._find_inboxes)
         self.wait = cache(self._find_wait)

@@ -16,6 +16,7 @@ from poqi_core.properties import Property
 from poqi_core.runs.endless_runs import violation_in_the_end
 from poqi_core.runs.possible_events import DepartureError, Execution
 from poqi_core.runs.run import Delivery, Run
+from poqi_core.sameness import are_same
 from poqi_core.step import step
 from poqi_traces.shrink import RunShrinker
 from poqi_traces.shrinking.freedom import Freedom
@@ -64,7 +65,7 @@ def require_same_result(delivery: Delivery, first: object, second: object) -> No
     Raises:
         RuleError: they differ.
     """
-    if first != second:
+    if not are_same(first, second):
         raise RuleError(
             f"a rule is not deterministic: node {delivery.node} got {delivery.event} twice in the "
             "same state, and did different things; a step may depend only on the node's state and "

@@ -9,7 +9,7 @@ transition for reaching the threshold, guarded by the number of messages needed,
 transition per message (``docs/design/search-by-views.md``).
 """
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
 from typing import NamedTuple, cast
@@ -26,6 +26,7 @@ from poqi_core.node.counted_messages import Tally
 from poqi_core.node.state import NodeState, initial
 from poqi_core.node.step_outputs import Decided, Output, Send
 from poqi_core.protocols.running_timers import running_timers
+from poqi_core.sameness import are_same, key_of
 from poqi_core.step import step
 from poqi_traces.effects import has_effect, results_in
 
@@ -278,11 +279,19 @@ class _Tabulation:
         self._others = [node for node in range(config.nodes) if node not in (_PRIMARY, self._node)]
         self._contents = tuple(contents(labels))
         self._remembers_proposal = not config.is_last(0)
-        self._states: dict[NodeInView, int] = {}
+        self._states: list[NodeInView] = []
+        self._numbers: dict[Hashable, int] = {}
+
+    def _number(self, node: NodeInView) -> int:
+        key = key_of(node.state), node.sent, node.leave, node.sent_to_itself
+        if key not in self._numbers:
+            self._numbers[key] = len(self._states)
+            self._states.append(node)
+        return self._numbers[key]
 
     def role(self) -> Role:
         start = NodeInView(initial(self._config, self._node), frozenset())
-        self._states[start] = 0
+        self._number(start)
         edges = [
             () if node.leave is not None else tuple(self._edges_from(node))
             for node in self._states_as_found()
@@ -292,7 +301,7 @@ class _Tabulation:
         answered = self._after(start, reaction)
         states = tuple(self._states)
         simulations = _simulations(states, edges, remembers_proposal=self._remembers_proposal)
-        return Role(states, self._states[answered], tuple(edges), simulations)
+        return Role(states, self._number(answered), tuple(edges), simulations)
 
     def _states_as_found(self) -> Iterator[NodeInView]:
         """Yield each state once, including states that are found while the caller iterates."""
@@ -300,7 +309,7 @@ class _Tabulation:
         while done < len(self._states):
             if done > _MOST_STATES_OF_A_MESSAGE * len(self._contents):
                 raise NoAutomatonError("a node has no end of states in one view")
-            yield list(self._states)[done]
+            yield self._states[done]
             done += 1
 
     def _deliver(self, state: NodeState, event: Event) -> _Reaction | None:
@@ -371,7 +380,7 @@ class _Tabulation:
             decided = [output.label for output in outputs if isinstance(output, Decided)]
             leave = Leave(decided[0], True, None) if decided else _rejection(after)
             target = replace(target, leave=leave)
-        return RoleEdge(guard, events, self._states.setdefault(target, len(self._states)), leave)
+        return RoleEdge(guard, events, self._number(target), leave)
 
     def _edges_on_messages(self, node: NodeInView, content: MessageContent) -> Iterator[RoleEdge]:
         """Yield the transitions from ``node`` that are triggered by messages with ``content``.
@@ -447,7 +456,7 @@ def _rejection(after: NodeState) -> Leave:
 
 def only_counts(before: NodeState, after: NodeState, outputs: Iterable[Output]) -> bool:
     """Return whether a step did nothing but add the sender of a message to a count."""
-    return not results_in(outputs) and uncounted(after) == uncounted(before)
+    return not results_in(outputs) and are_same(uncounted(after), uncounted(before))
 
 
 def uncounted(state: NodeState) -> NodeState:

@@ -45,6 +45,7 @@ from poqi_core.messages.prediction import Label
 from poqi_core.misbehaviour import without_reward
 from poqi_core.node.state import NodeState, finished, initial
 from poqi_core.node.step_outputs import Output, Send
+from poqi_core.sameness import are_same, key_of
 from poqi_core.step import step
 from poqi_traces.effects import has_effect, results_in
 
@@ -198,9 +199,12 @@ class _Check:
         for event in events:
             before, (state, outputs) = state, step(self._config, state, event)
             if found := results_in(outputs):
-                _require(state != before, ONLY_ANSWERS)
+                _require(not are_same(state, before), ONLY_ANSWERS)
                 results += found
         return _Walked(state, tuple(results))
+
+    def _ignores(self, state: NodeState, events: Iterable[Event]) -> bool:
+        return are_same(self._walk(state, events), _Walked(state, ()))
 
     def _successors(self, start: NodeState, label: Label) -> Iterator[NodeState]:
         """Yield the node after a decision, and after rejections with and without a prediction."""
@@ -237,12 +241,12 @@ class _Check:
                     "what a node sends depends on its number, its view, its label or its past",
                 )
                 if edge.leave is not None:
-                    if checked.get(edge.leave) == walked:
+                    if are_same(checked.get(edge.leave), walked):
                         continue
                     checked[edge.leave] = walked
                     end = self._end(start, label, edge.leave, walked)
                     _require(
-                        ends.setdefault(edge.leave, end) == end,
+                        are_same(ends.setdefault(edge.leave, end), end),
                         "two paths to one end of a view differ in their decisions or next state",
                     )
                     continue
@@ -251,7 +255,7 @@ class _Check:
                     inside[edge.target], paths[edge.target] = walked.state, path
                     queue.append(edge.target)
                 _require(
-                    inside[edge.target] == walked.state,
+                    are_same(inside[edge.target], walked.state),
                     "the state of a node in a later view depends on the order of its messages",
                 )
         self._read_ignored(start, inside.values())
@@ -291,7 +295,7 @@ class _Check:
             "a threshold depends on the number of a node, its view, its label or its past",
         )
         _require(
-            self._walk(counted.state, events[-2:-1]) == (counted.state, ()),
+            self._ignores(counted.state, events[-2:-1]),
             "a node reacts to the same message twice",
         )
         return self._walk(counted.state, events[-1:])
@@ -309,9 +313,11 @@ class _Check:
                 continue
             if isinstance(message, Commit):
                 message = with_value(message, "label", content.labels[0])
+            # The automata get the listed content, which may be only equal to the one that is sent.
+            content = next((one for one in self._contents if one == content), content)
             usual = message_of(content, node, primary, view, config.named(start.sample))
             _require(
-                without_reward(message) == without_reward(usual),
+                are_same(without_reward(message), without_reward(usual)),
                 "a node sends a message that names another view or another sender",
             )
             reached = validators.intersection(send.recipients)
@@ -350,15 +356,17 @@ class _Check:
             [Sample(after.sample, label)] if has_prediction else [],
         )
         _require(
-            (after.log, after.prediction, after.decided, _sends_of(view, walked))
-            == (fresh.state.log, fresh.state.prediction, False, _sends_of(view, fresh)),
+            are_same(
+                (after.log, after.prediction, after.decided, *_sends_of(view, walked)),
+                (fresh.state.log, fresh.state.prediction, False, *_sends_of(view, fresh)),
+            ),
             "a node carries messages or a prediction into the next view or sample",
         )
         facets = EVERY_FACET if self._fixes_rewards else ~Facet.REWARDS
         record = extend_record(Record(), walked.results, after, facets)
         if config.samples == 1:
             _require(
-                self._records.setdefault((start.view, leave.label), record) == record,
+                are_same(self._records.setdefault((start.view, leave.label), record), record),
                 "nodes that leave a view in the same way record different results",
             )
         return after if self._fixes_rewards else after._replace(rewards=()), record
@@ -386,7 +394,7 @@ class _Check:
             firsts = [burst[0] for burst in self._bursts(states[0], view)]
             for state in states:
                 _require(
-                    self._walk(state, [*events, *firsts]) == (state, ()),
+                    self._ignores(state, [*events, *firsts]),
                     "a message or a timer has an effect in another view",
                 )
         if self._config.names_samples:
@@ -399,13 +407,13 @@ class _Check:
             events = [*chain.from_iterable(self._bursts(first._replace(sample=sample), first.view))]
             for state in states:
                 _require(
-                    self._walk(state, events) == (state, ()),
+                    self._ignores(state, events),
                     "a message has an effect on another sample than it names",
                 )
 
     def _finished(self, state: NodeState) -> None:
         events = [burst[0] for burst in self._bursts(state, state.view)]
-        _require(self._walk(state, events) == (state, ()), "a node goes on after its last sample")
+        _require(self._ignores(state, events), "a node goes on after its last sample")
         self._unawaited_samples([state])
 
     def _counted(self, state: NodeState, events: Sequence[Event]) -> _Counted:
@@ -427,7 +435,7 @@ class _Check:
         kinds = list(map(_content_in, bursts))
         for state in states:
             plain = [self._counted(state, burst) for burst in bursts]
-            for early in {one.state: one for one in plain if one.events}.values():
+            for early in {key_of(one.state): one for one in plain if one.events}.values():
                 waiting = _content_in(early.events)
                 for burst, content, alone in zip(bursts, kinds, plain, strict=True):
                     if content != waiting:
@@ -444,8 +452,9 @@ class _Check:
         for event in burst[alone.delivered :][:1]:
             one = self._walk(both.state, [event])
             other = self._walk(alone.state, [event, *early.events])
-            _require(Counter(one.results) == Counter(other.results), otherwise)
-            _require(uncounted(one.state) == uncounted(other.state), otherwise)
+            results, others = (Counter(map(key_of, each.results)) for each in (one, other))
+            _require(results == others, otherwise)
+            _require(are_same(uncounted(one.state), uncounted(other.state)), otherwise)
 
 
 def _content_in(burst: Sequence[Event]) -> MessageContent | Event | None:

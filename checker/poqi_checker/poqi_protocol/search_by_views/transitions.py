@@ -34,6 +34,7 @@ from poqi_core.messages.events import CollectionClosed, Event, Received, Sample,
 from poqi_core.messages.prediction import Label
 from poqi_core.node.state import NodeState, finished, initial
 from poqi_core.node.step_outputs import Output
+from poqi_core.sameness import Key, KeyedNumbering, key_of
 from poqi_core.step import step
 
 _PROGRESS_WEIGHT = 1000
@@ -104,10 +105,10 @@ class SituationTable:
         self._instance = instance
         self._facets = facets
         self._bounds = instance.run("", ())
-        self._states: Numbering[NodeState] = Numbering()
-        self._records: Numbering[Record] = Numbering()
+        self._states: Numbering[NodeState] = KeyedNumbering()
+        self._records: Numbering[Record] = KeyedNumbering()
         self._known: dict[
-            tuple[frozenset[int], Record, bool, tuple[Label | None, ...]], Situation
+            tuple[frozenset[int], int, bool, tuple[Label | None, ...]], Situation
         ] = {}
         self._ways_out: dict[tuple[int, Group, Leave], _WayOut] = {}
         self._extended: dict[tuple[int, bool, int], Record] = {}
@@ -207,7 +208,8 @@ class SituationTable:
         predicted: tuple[Label | None, ...],
     ) -> Situation:
         """Return the interned :class:`Situation` for these arguments, creating it if necessary."""
-        key = frozenset(states), record, watched, predicted
+        shown = self._records.number(record)
+        key = frozenset(states), shown, watched, predicted
         if key not in self._known:
             group, rank = None, -len(record.conflicts)
             if states:
@@ -217,29 +219,28 @@ class SituationTable:
                 remembers_proposal = watched and not self._instance.config.is_last(state.sample)
                 group = Group(label, state.prediction is not None, remembers_proposal)
                 rank += _PROGRESS_WEIGHT * (1 + 2 * state.opened + group.classified)
-            shown = self._records.number(record)
-            self._known[key] = Situation(*key, group, shown, rank)
+            self._known[key] = Situation(key[0], record, watched, predicted, group, shown, rank)
         return self._known[key]
 
     def _reachable(self, situation: Situation, options: Options) -> Iterable[Situation]:
         """Compute the successors of ``situation``, merging states that peers cannot tell apart."""
-        merged: dict[tuple[NodeState | None, Record], set[int]] = {}
+        merged: dict[tuple[Key, int], set[int]] = {}
         for _, _, left in self._ways_through(situation, options):
             record = self._record_after(situation, left)
             visible = (
                 None if left.state is None else _visible_to_others(self._states.values[left.state])
             )
-            states = merged.setdefault((visible, record), set())
+            states = merged.setdefault((key_of(visible), self._records.number(record)), set())
             states.update(() if left.state is None else (left.state,))
         found = [
             # No property is checked on an unwatched node, so one representative state is enough.
             self._situation(
                 states if situation.watched or not states else [self.least(states)],
-                record,
+                self._records.values[shown],
                 situation.watched,
                 situation.predicted,
             )
-            for (_, record), states in merged.items()
+            for (_, shown), states in merged.items()
         ]
         conflicts = situation.record.conflicts
         if None in options and all(end.record.conflicts != conflicts for end in found):

@@ -39,6 +39,7 @@ from poqi_core.properties import (
     property_named,
 )
 from poqi_core.protocols.outcome_from_evidence import SampleOutcome, compute_outcome
+from poqi_core.sameness import Key, key_of
 from poqi_traces.outcome_types import OutcomeTypeError, checked_outcome
 
 SAMPLES_INTERACT = CausedByRules(
@@ -49,11 +50,14 @@ SAMPLES_INTERACT = CausedByRules(
 _OUTCOMES = Facet.HISTORY | Facet.CONFLICTS | Facet.OUTCOMES | Facet.REWARDS
 """The parts of a node's record that can be computed from the evidence."""
 
-type _Reached = dict[tuple[NodeState, Record], tuple[SampleOutcome, ...]]
-"""A node's state and record after some samples -> outcomes that lead there."""
+type _Reached = dict[Key, tuple[NodeState, Record, tuple[SampleOutcome, ...]]]
+"""A node's state and record after some samples, with outcomes that lead there; by their key."""
 
-KnownOutcomes = dict[Hashable, dict[SampleOutcome, Evidence]]
-"""All that decides the outcomes of a sample -> each of them, with some evidence that has it."""
+type _Outcomes = dict[Key, tuple[SampleOutcome, Evidence]]
+"""The outcomes of a sample by their keys, each with some evidence that has it."""
+
+KnownOutcomes = dict[Hashable, _Outcomes]
+"""All that decides the outcomes of a sample -> these outcomes."""
 
 
 def obstacle_to_split(question: Question, entry: Property) -> str | None:
@@ -215,11 +219,15 @@ def judge_all_evidence(
         for sample, row in enumerate(instance.predicted)
     ]
 
-    def outcomes(state: NodeState, sample: int) -> dict[SampleOutcome, Evidence]:
-        if (key := (means[sample], state.view, state.rewards)) not in known:
+    def find_outcomes(state: NodeState, sample: int) -> _Outcomes:
+        if (key := (means[sample], key_of((state.view, state.rewards)))) not in known:
             every = EvidenceAdversary(instance).evidence(sample)
-            known[key] = {usable_outcome(instance, state, sample, one): one for one in every}
+            pairs = ((usable_outcome(instance, state, sample, one), one) for one in every)
+            known[key] = {key_of(outcome): (outcome, evidence) for outcome, evidence in pairs}
         return known[key]
+
+    def outcomes(state: NodeState, sample: int) -> list[SampleOutcome]:
+        return [outcome for outcome, _ in find_outcomes(state, sample).values()]
 
     violations: dict[str, tuple[SampleOutcome, ...]] = {}
     try:
@@ -232,7 +240,7 @@ def judge_all_evidence(
         if entry.name in violations and not question.assumes_timely(entry):
             state, planned = initial(instance.config, instance.honest[0], instance.start_view), []
             for sample, outcome in enumerate(violations[entry.name]):
-                planned.append(outcomes(state, sample)[outcome])
+                planned.append(find_outcomes(state, sample)[key_of(outcome)][1])
                 state = state._replace(view=outcome.view, rewards=outcome.rewards)
             if (run := play_evidence(question, instance, planned, entry)) is not None:
                 findings[entry.name] = run
@@ -273,21 +281,22 @@ def holding_for_outcomes(
     left = {entry.name: guarded(entry) for entry in properties if not entry.of_evidence}
     facets = reduce(or_, (entry.facets for entry in left.values()), Facet(0))
     start = initial(instance.config, instance.honest[0], instance.start_view)
-    ended = start._replace(rewards=())  # In the end, only records tell paths apart.
-    reached: _Reached = {(start, Record()): ()}
+    reached: _Reached = {None: (start, Record(), ())}
     # An edited outcome must be usable even if no property reads it.
     is_needed = left or instance.label_set is not None
     for sample in range(len(instance.predicted) if is_needed else 0):
         following: _Reached = {}
         at_the_end = sample == len(instance.predicted) - 1
-        for (state, record), earlier in reached.items():
+        for state, record, earlier in reached.values():
             for outcome in outcomes(state, sample):
                 check_budget()
                 view = outcome.view
                 after = state._replace(view=view, opened=view, rewards=outcome.rewards)
                 extended = extend_record(record, outcome.facts, after, facets)
-                following[ended if at_the_end else after, extended] = (*earlier, outcome)
-        for (_, record), path in following.items():
+                # In the end, only records tell paths apart.
+                key = key_of(extended if at_the_end else (view, outcome.rewards, extended))
+                following[key] = after, extended, (*earlier, outcome)
+        for _, record, path in following.values():
             check_budget()
             records = dict.fromkeys(instance.honest[:2], record)  # The properties are pairwise.
             for name, entry in list(left.items()):

@@ -19,6 +19,7 @@ from typing import NamedTuple, cast
 
 from poqi_checker.budget import count_work
 from poqi_checker.poqi_protocol.results.cache import until_edited
+from poqi_checker.poqi_protocol.results.counterexamples import RuleError
 from poqi_checker.poqi_protocol.stand_ins.scan import RuleWatch, UnsupportedError
 from poqi_checker.poqi_protocol.stand_ins.state import (
     PLACES,
@@ -36,6 +37,7 @@ from poqi_core.interning import Numbering
 from poqi_core.messages.events import Event
 from poqi_core.node.state import NodeState, ViewLog
 from poqi_core.node.step_outputs import Output
+from poqi_core.sameness import KeyedNumbering, NoKeyError, are_same, require_keys
 from poqi_core.step import step
 from poqi_traces.effects import results_in
 
@@ -51,6 +53,10 @@ STAGE = frozenset({NODE, VIEW, SAMPLE})
 """The places that tell where a node is in a run."""
 
 _EVERY_PLACE = frozenset(place for some in PLACES.values() for place in some.values()) - {LOG}
+
+_NAMES = {
+    place: f"{kind.__name__}.{name}" for kind in PLACES for name, place in PLACES[kind].items()
+}
 
 _WORK_OF_A_STEP = 100
 """The work of a step that is not known yet."""
@@ -106,7 +112,7 @@ class StepMemory:
     def __init__(self, config: Config) -> None:
         self._config = config
         self.goes_forward = True
-        self._values: Numbering[Hashable] = Numbering()
+        self._values: Numbering[Hashable] = KeyedNumbering()
         self._tables: dict[int, dict[Code, dict[Code, Transition]]] = defaultdict(dict)
         """An event -> the mask of the places that a step has read -> their code -> that step."""
         self._mask_of = cache(mask_of)
@@ -117,7 +123,13 @@ class StepMemory:
 
     def encode(self, fields: Iterable[tuple[int, Hashable]]) -> Code:
         """Return the code of these values at these places; the log counts by its own fields."""
-        return sum(self._values.number(one) << 32 * place for place, one in fields if place != LOG)
+        code = 0
+        for place, value in fields:
+            try:
+                code += 0 if place == LOG else self._values.number(value) << 32 * place
+            except NoKeyError as error:
+                raise NoKeyError(error.kind, error.field or _NAMES[place]) from None
+        return code
 
     def find_transition(
         self, state: NodeState, code: Code, number: int, event: Event
@@ -154,15 +166,17 @@ class StepMemory:
         try:
             ((writes, said),) = self._call(get, event)
             same = apply_writes(state, writes.items()) if writes else state
-            is_seen = said == outputs and (same is after or same == after)
+            is_seen = are_same(said, outputs) and are_same(same, after)
         except UnsupportedError, Exception:
             is_seen = False
         if not is_seen:
+            _require_classes(state, after)
             read, real = set(_EVERY_PLACE), flatten(after)
-            writes = {place: real[place] for place in read if real[place] != flat[place]}
+            writes = {one: real[one] for one in read if not are_same(real[one], flat[one])}
         return Transition(flat, event, read, [self._build_branch(writes, outputs)])
 
     def _build_branch(self, writes: Writes, outputs: tuple[Output, ...]) -> Branch:
+        require_keys(outputs)
         codes = (
             (~self._mask_of(frozenset(writes)), self.encode(writes.items())) if writes else (-1, 0)
         )
@@ -185,7 +199,7 @@ class StepMemory:
         result = function(state)
         with suppress(UnsupportedError, Exception):
             with _build_watch().watching():
-                is_seen = function(build_stand_in(get)) == result
+                is_seen = are_same(function(build_stand_in(get)), result)
             if is_seen:
                 return self._mask_of(frozenset(read))
         return self._mask_of(_EVERY_PLACE)
@@ -215,6 +229,16 @@ class StepMemory:
         if sample == self._config.samples:
             return False
         return view + 1 >= end or self.is_ignored_from(node, view + 1, sample, event, end)
+
+
+def _require_classes(before: NodeState, after: NodeState) -> None:
+    """Refuse a state or a log of another class, since a code has only their fields."""
+    for name, part, kind in ("state", after, type(before)), ("log", after.log, ViewLog):
+        if type(part) is not kind:
+            raise RuleError(
+                f"a rule gives a node a {name} of the class {type(part).__name__}; keep it a "
+                f"{kind.__name__}, and note the difference in a field of that class"
+            )
 
 
 @until_edited
