@@ -26,6 +26,7 @@ from poqi_checker.progress import Progress
 from poqi_checker.question import Question
 from poqi_checker.safeguards import Safeguards
 from poqi_checker.verdict import Verdict
+from poqi_common.public_calls import public_call
 from poqi_common.rule_errors import blame_edit
 from poqi_core.sameness import NoKeyError
 from poqi_traces.outcome_types import blame_outcome
@@ -36,6 +37,7 @@ _HANDLE_NON_LABELS = (
 )
 
 
+@public_call()
 def answer(
     question: Question,
     limits: Limits | None = None,

@@ -91,9 +91,7 @@ def test_a_digest_follows_a_lazy_import(head, value, is_custom, tmp_path, monkey
             for module in "own_settings", "own_package", "own_package.sizes":
                 sys.modules.pop(module, None)
 
-    for is_used in False, True:
-        assert digest(3, is_used=is_used) == digest(3, is_used=is_used)
-        assert digest(3, is_used=is_used) != digest(1, is_used=is_used)
+    assert digest(3, is_used=True) == digest(3, is_used=False) != digest(1, is_used=False)
 
 
 @pytest.mark.parametrize(
