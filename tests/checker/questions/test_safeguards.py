@@ -30,7 +30,7 @@ MAY_ASK = {
     "tests and proofs that are kept under the code": "all_nodes/premises search_by_views/premises "
     "conformance/check conformance/shipped",
     "what needs the places of the edits": "abstraction/any_sample stand_ins/scan "
-    "assumptions/open_fields search_by_views/named_fields",
+    "assumptions/open_fields search_by_views/named_fields text_proof/integrity",
 }
 
 
