@@ -106,6 +106,8 @@ EXACT = {
     "raise": "if a: raise ValueError(a)\nreturn b",
     "assert": "assert a\nreturn b",
     "generator in tuple": "x = 5\nreturn tuple(x + b for x in (a, 1, b) if x if x != 2), x",
+    "scope of a generator": "x = 5\nreturn tuple((a, b, x, y) for y in (1, 2)), x",
+    "inner generator": "return tuple(tuple((a, b, x) for a in (x, 7)) for x in (a, b)), a",
     "match value": "match a:\n    case 0: return 5\n    case 1 | 7: return 6\n    case x: return x",
     "match singleton": "match a or None:\n    case None: return 5\n    case True: return 6",
     "match guard": "x = 9\nmatch a:\n    case x if b: return 5\nreturn x",

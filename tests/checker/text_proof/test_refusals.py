@@ -366,6 +366,14 @@ def test_the_code_of_a_message_is_read_although_messages_are_unknown(monkeypatch
 
 
 @pytest.mark.slow
+def test_the_proof_ends_although_the_states_do_not(monkeypatch):
+    endless = "return state._replace(sample=state.sample + 1), ()"
+    edit(monkeypatch, STEP, "step", "node = Node(config, state)", endless)
+    with pytest.raises(UnreadableError, match="too many values"):
+        Steps(CONFIG).explore()
+
+
+@pytest.mark.slow
 def test_buffered_messages_are_not_proved():
     assert isinstance(prove_integrity(replace(CONFIG, keep_early=True)), str)
 
