@@ -78,7 +78,13 @@ _OF_FRAMES = (
     *("f_back", "f_builtins", "f_code", "f_globals", "f_locals"),
 )
 _MAKERS_OF_CLASSES = "collections", "dataclasses", "enum", "reprlib", "typing"
-_NEVER_RUN = *source.ANNOTATION_METHODS, "__getstate__", "__setstate__", "_field_defaults"
+_NEVER_RUN = (
+    *source.ANNOTATION_METHODS,
+    "__doc__",
+    "__getstate__",
+    "__setstate__",
+    "_field_defaults",
+)
 
 _OF_CONFIGURATION = "poqi_core.config", "poqi_core.readings"
 _READS_ANY_ATTRIBUTE = "value"
