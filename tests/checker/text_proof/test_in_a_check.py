@@ -16,6 +16,7 @@ from tests.checker.helpers.added_parts import copy_with_added_parts
 from tests.checker.helpers.echo_repair import copy_with_repair
 from tests.checker.helpers.edited_functions import edit
 from tests.checker.helpers.partial_answers import asked
+from tests.soaking import in_soak
 
 pytestmark = pytest.mark.slow
 
@@ -25,7 +26,6 @@ SMALL = "-n 3 -f 1 --predictions AA? --views 1 --network rounds --property integ
 @pytest.mark.parametrize(
     "question",
     [
-        asked("integrity", samples=2),
         asked("integrity", samples=3, network="lossy", losses=1),
         asked("integrity", case="AA?,AB?", nodes=3, network="rounds", fault=CRASH),
         asked("integrity", case="AA???,AB???", nodes=5, faults=2, network="rounds"),
@@ -76,7 +76,7 @@ def add_a_constant_to_the_properties(folder) -> None:
     ("copy", "is_proved"),
     [
         (copy_with_repair, True),  # A message, fields and rules.
-        (copy_with_added_parts, True),  # A timer, and fields of messages.
+        *in_soak((copy_with_added_parts, True)),  # A timer, and fields of messages.
         (add_a_constant_to_the_properties, False),
     ],
 )

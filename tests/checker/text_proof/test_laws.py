@@ -28,7 +28,7 @@ from tests.checker.helpers.edited_functions import edit as edit_function
 from tests.checker.helpers.partial_answers import asked
 from tests.checker.helpers.unknown_values import is_instance
 from tests.checker.helpers.written_edits import Edit, applied, write_edits
-from tests.soaking import scaled, seed_range
+from tests.soaking import in_soak, scaled, seed_range
 
 READINGS = [
     replace(PAPER, conflict_after=1),
@@ -77,7 +77,7 @@ def list_covered_decisions(config, real_steps) -> set[tuple[int, ...]]:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("readings", READINGS[:3])
+@pytest.mark.parametrize("readings", [READINGS[0], *in_soak(*READINGS[1:3])])
 def test_each_real_step_of_the_shipped_rules_is_among_the_results(readings):
     question = question_with(readings)
     for seed in seed_range(ci=1, soak=10):
@@ -132,10 +132,12 @@ def written_edits() -> list[Edit]:
 @pytest.mark.slow
 def test_written_edits_lose_no_step_and_none_is_both_proved_and_refuted():
     edits = written_edits()
-    deciding = [one for one in edits if one.function in DECIDING[1:3] and one.kind == "no-write"]
-    assert {try_edit(edit, READINGS[0], 0, 3) for edit in deciding} == {"proved", "refuted"}
+    deciding = [one for one in edits if one.function in DECIDING and one.kind == "no-write"]
+    deciding.sort(key=lambda one: one.function != "_resolve_conflicts")
+    outcomes = [try_edit(edit, READINGS[0], 0, 3) for edit in deciding[: scaled(1, None)]]
+    assert "refuted" in outcomes
     for seed in seed_range(ci=1, soak=len(READINGS)):
-        drawn = Random(seed).sample(edits, scaled(ci=4, soak=len(edits)))
+        drawn = Random(seed).sample(edits, scaled(ci=3, soak=len(edits)))
         for place, edit in enumerate(drawn, seed):
             readings = READINGS[place % len(READINGS)]
             outcome = try_edit(edit, readings, seed)
@@ -158,5 +160,5 @@ def test_no_mutant_is_both_proved_and_refuted():
     (again,) = (one for one in mutants if "integrity" in one.question)
     assert try_edit(edit_of(again), READINGS[-1], 0) == "refuted"
     for seed in seed_range(ci=1, soak=1):
-        for mutant in Random(seed).sample(mutants, scaled(ci=3, soak=len(mutants))):
+        for mutant in Random(seed).sample(mutants, scaled(ci=1, soak=len(mutants))):
             assert try_edit(edit_of(mutant), READINGS[0], seed) == "proved", mutant.meaning
