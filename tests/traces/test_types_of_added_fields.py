@@ -193,7 +193,7 @@ def test_any_other_value_is_refused_with_its_field_and_type(
 
 @pytest.mark.slow
 def test_a_check_reports_a_violation_that_it_cannot_store(monkeypatch, capsys, tmp_path) -> None:
-    edit(monkeypatch, published, "on_preprepare", "heard=True", "heard=range(1)")
+    edit(monkeypatch, published, "on_preprepare", "heard=True", "heard=1j")
     options = "-n 4 -f 1 --network rounds --predictions AAB? --property view-consistency --first"
     file = tmp_path / "run.itf.json"
     assert main(["check", *options.split(), "--workers", "1", "--trace", str(file)]) == 1

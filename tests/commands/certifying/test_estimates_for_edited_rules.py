@@ -15,7 +15,7 @@ from poqi.main import main
 from poqi_checker.answer import answer
 from poqi_checker.poqi_protocol.conformance import check, shipped
 from poqi_checker.poqi_protocol.conformance.kinds import Proved, StepKind
-from poqi_checker.poqi_protocol.planner import conclusion
+from poqi_checker.poqi_protocol.planner import gate
 from poqi_checker.poqi_protocol.results.cache import notice_edits
 from poqi_checker.question import Question, properties_named
 from poqi_checker.symbolic.purity import function_in
@@ -262,7 +262,7 @@ def test_an_experiment_has_no_certificate_from_an_estimate(proved, monkeypatch):
 @pytest.mark.parametrize(("most_nodes", "verdict"), [(4, "holds"), (3, "undetermined")])
 def test_an_edited_paper_holds_only_where_its_premises_are_tested(most_nodes, verdict, monkeypatch):
     edited(monkeypatch, EDITS_PAPER)
-    monkeypatch.setattr(conclusion, "MOST_NODES", most_nodes)
+    monkeypatch.setattr(gate, "MOST_NODES", most_nodes)
     asked = {"network": "asynchronous", "engine": "views", "samples": 1, "views": 1}
     question = Question(4, 1, PAPER, properties=properties_named(["agreement"]), **asked)
     assert answer(question).results[0].verdict.value == verdict
