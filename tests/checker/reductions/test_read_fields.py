@@ -373,14 +373,15 @@ def test_what_is_declared_decides_what_liars_try(tmp_path: Path) -> None:
         ("plain", "is_well_formed(message.prepared)", "violated"),
         ("plain", "message.prepared == 3 or message.backed is None", "holds"),
         ("plain", "message.number == 2", UNLISTED.format("Commit.number")),
-        *((name, "message.marked", UNCOMPARED.format("Commit.marked")) for name in IN_VIEWS),
+        ("plain", "message.marked", "violated"),  # The key tells apart what == leaves out.
+        *((one, "message.marked is None", UNCOMPARED.format("Commit.marked")) for one in IN_VIEWS),
     ]
     try_conditions(tmp_path, trials)
 
 
 def test_to_ask_for_a_class_reads_a_field_that_can_have_several(tmp_path: Path) -> None:
     declared = {"proof": "object = None", "sloppy": "Prepare = None", "votes": "tuple = ()"}
-    declared |= {"anything": "object = object()", "name": "str = ''"}
+    declared |= {"anything": "object = 0", "name": "str = ''"}
     added = "".join(f"    {name}: {rest}\n" for name, rest in declared.items())
     copy_with(tmp_path, TYPES, ("class Commit", SAMPLE, SAMPLE + added))
     expected = {name: UNLISTED.format(f"Commit.{name}") for name in declared} | {"name": "holds"}
