@@ -18,6 +18,7 @@ from poqi_checker.poqi_protocol.planner.searches import (
     by_plain_search_in_rounds,
 )
 from poqi_checker.poqi_protocol.results.cache import notice_edits
+from poqi_common.public_calls import public_call
 from poqi_core.protocols import broadcast, hardened, published
 from poqi_core.readings import HARDENED, SYNCHRONOUS
 from poqi_traces import record, write
@@ -49,6 +50,7 @@ IN_VIEWS = "plain", "abstract", "reduced", "rounds", "ordered"
 """The searches of all nodes for the published protocol."""
 
 
+@public_call()
 def search(name: str, limits: Limits | None = None, **options):
     """Return the result of the search ``name``, for a question with these ``options``."""
     method, question = SEARCHES[name]

@@ -373,8 +373,9 @@ def test_what_is_declared_decides_what_liars_try(tmp_path: Path) -> None:
         ("plain", "is_well_formed(message.prepared)", "violated"),
         ("plain", "message.prepared == 3 or message.backed is None", "holds"),
         ("plain", "message.number == 2", UNLISTED.format("Commit.number")),
-        ("plain", "message.marked", "violated"),  # The key tells apart what == leaves out.
-        *((one, "message.marked is None", UNCOMPARED.format("Commit.marked")) for one in IN_VIEWS),
+        # The key tells apart what == leaves out.
+        *((name, "message.marked", "violated") for name in IN_VIEWS),
+        ("unanimous", "message.marked is None", UNCOMPARED.format("Commit.marked")),
     ]
     try_conditions(tmp_path, trials)
 
