@@ -181,14 +181,14 @@ def test_some_unreached_lines_only_get_a_note(lines, options, monkeypatch) -> No
 
 def ask_about_outcome(name: str, **options):
     question = asked(name, HARDENED, **{"samples": None, "network": None, "labels": 1} | options)
-    return answer(question, QUICKLY).results[0]
+    return answer(question, QUICKLY)
 
 
 @pytest.mark.usefixtures("without_tests_of_lies")
 def test_default_samples_do_not_hide_an_outcome_that_leaves_a_sample_open(monkeypatch) -> None:
     take_steps_as_proved(monkeypatch)
     before_the_vote(monkeypatch, "if number == 20: continue")
-    by_default = ask_about_outcome("termination")
+    (by_default,) = ask_about_outcome("termination").results
     assert by_default.verdict is Verdict.UNDETERMINED
     assert spell_argument("samples", 2) in by_default.reason
     assert ask_about_outcome("termination", samples=2)
@@ -205,7 +205,9 @@ def test_a_line_of_an_outcome_must_be_reached_by_some_evidence(condition, is_rea
     monkeypatch.setattr(Effort, "first_runs", 0)  # So only the search can reach a line.
     # The last line asks for more support, which takes the outcome out of the proof.
     before_the_vote(monkeypatch, f"if {condition}:", "    _ = 0", "support = 3")
-    by_default = ask_about_outcome("decided-validity")
+    found = ask_about_outcome("decided-validity")
+    (by_default,) = found.results
+    assert is_reached or found.unreached.is_searched
     assert (by_default.method, bool(by_default)) == (CheckMethod.OUTCOMES, is_reached)
     assert is_reached or spell_argument("samples", 3) in by_default.reason
     assert ask_about_outcome("decided-validity", samples=2)
