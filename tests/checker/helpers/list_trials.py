@@ -24,6 +24,7 @@ from poqi_checker.poqi_protocol.adversary.copy_runs import CopyRuns
 from poqi_checker.poqi_protocol.results.verdicts import PropertyResult
 from poqi_checker.question import Question, properties_named
 from poqi_checker.verdict import Verdict
+from poqi_common.public_calls import public_call
 from poqi_core.protocols import published
 from tests.checker.helpers.added_parts import copy_with_added_parts
 from tests.checker.helpers.edit_trials import (
@@ -77,7 +78,7 @@ def try_edit(edit: Edit) -> Trial:
     """Ask each method by itself about what must not hold, and then the whole check."""
     question, read = _ask(edit), edit.read
     try:
-        with applied(edit), cpu_limit(SECONDS):
+        with applied(edit), public_call(), cpu_limit(SECONDS):
             judge = CopyRuns(replace(question, properties=JUDGED))
             judge.play(RUNS)
             if judge.error is not None:
