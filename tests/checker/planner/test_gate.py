@@ -122,6 +122,9 @@ def test_no_search_lets_a_rule_hold_that_asks_for_identity(options, monkeypatch)
         ("_ = [one for one in node.log.commits if one is message]", True),
         ("_ = (lambda log: log is EMPTY_LOG)(node.log)", True),
         ("_ = helper(node.log)", True),
+        ("_ = table['of'][0](node.log)", True),
+        ("_ = enclosed(node.log)", True),
+        ("_ = lengths[0](node.log)", False),
         ("_ = sourceless(node.log)", True),
         ("_ = node.log == EMPTY_LOG, node.id, node.label is None, node.log.heard is True", False),
         ("_ = on_time_out(node) is Reason.EARLY or type(message) is PrePrepare", False),
@@ -129,10 +132,11 @@ def test_no_search_lets_a_rule_hold_that_asks_for_identity(options, monkeypatch)
     ],
 )
 def test_the_scan_finds_each_spelling_of_identity(line, is_found, monkeypatch) -> None:
-    names = {"__name__": "__main__", "same": operator.is_}
+    names = {"__name__": "__main__", "same": operator.is_, "table": {"of": (id,)}, "lengths": [len]}
+    run_source("def close(ask):\n    return lambda log: ask(log)\nenclosed = close(id)\n", names)
     run_source("def helper(log):\n    return log is helper\n", names)
     exec("def sourceless(log):\n    return log is sourceless\n", names)
-    for name in "same", "helper", "sourceless":
+    for name in "same", "helper", "sourceless", "table", "enclosed", "lengths":
         if name in line:
             monkeypatch.setattr(published, name, names[name], raising=False)
     add_lines(monkeypatch, line)

@@ -248,11 +248,23 @@ def find_test_of_identity(agree_on: str) -> str | None:
 
 def _list_identity_lines(function: FunctionType) -> Iterable[int]:
     code = function.__code__
+    with suppress(ValueError):  # A cell can be empty.
+        if any(_has_test_of_identity(cell.cell_contents) for cell in function.__closure__ or ()):
+            return [code.co_firstlineno]
     try:
         definition = source.definition_of(function)
     except source.UnsupportedError:
         return _scan_bytecode(code, _IDENTITY_NAMES, ("IS_OP",))
     return _Scan(definition, code, function.__globals__).list_identity_lines()
+
+
+def _has_test_of_identity(value: object) -> bool:
+    """Return whether ``value`` is a function such as ``id``, or holds one, as a table does."""
+    if isinstance(value, FunctionType | ModuleType | type):  # Their code is scanned by itself.
+        return False
+    content = CodeDigest(is_of_user)
+    content.add(value)
+    return any(part is one for part in content.objects for one in _OF_IDENTITY)
 
 
 def has_own_rules(names: Mapping[str, object]) -> bool:
@@ -372,12 +384,8 @@ class _Scan:
             case ast.alias(name) | ast.Attribute(_, ("is_" | "is_not") as name):
                 return name in _IDENTITY_NAMES
             case ast.Name() | ast.Attribute():
-                return any(self._resolve_callee(part) is one for one in _OF_IDENTITY)
+                return _has_test_of_identity(self._resolve(part))
         return False
-
-    def _resolve_callee(self, part: ast.AST) -> object:
-        value = self._resolve(part)
-        return value.func if isinstance(value, partial) else value
 
     def _list_assigned(self, name: str) -> list[ast.expr | None]:
         """Return the values that a variable is given; None for each that is not plain to see."""
@@ -401,7 +409,8 @@ class _Scan:
             case ast.Attribute(_, "is_" | "is_not"):
                 return True
             case ast.Name() | ast.Attribute():
-                value = self._resolve_callee(part)
+                value = self._resolve(part)
+                value = value.func if isinstance(value, partial) else value
                 if value is type:
                     return not self._is_harmless_type(self._parents[part])
                 return any(value is one for one in _TELLING)
