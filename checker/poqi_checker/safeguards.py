@@ -21,7 +21,7 @@ class Safeguards(NamedTuple):
 
     Attributes:
         are_rules_edited: what CI has proved and tested of the shipped rules does not count.  So the
-            proofs run again, no random run is spared, the searches watch what the rules read, and
+            proofs run again, there are more random runs, searches watch what the rules read, and
             a ``holds`` gets further tests.  For the published protocol, no search takes a shortcut
             unless the user asks for it.
         has_other_timers: ``timers()`` is edited, so what knows only the shipped ones steps aside.

@@ -6,8 +6,6 @@ the list, or a bound that the user has not chosen.  A method counts as a search 
 here, so a new one gets all of this without asking for it.
 """
 
-from collections.abc import Iterable
-
 from poqi_checker.budget import Resource
 from poqi_checker.poqi_protocol.conformance.check import MOST_NODES, partial_outcome
 from poqi_checker.poqi_protocol.planner.hidden_behaviour import doubt_hidden_behaviour
@@ -18,14 +16,12 @@ from poqi_checker.poqi_protocol.planner.unreached_edits import (
     list_hidden_lines,
 )
 from poqi_checker.poqi_protocol.results.unreached_lines import UnreachedLines
-from poqi_checker.poqi_protocol.results.verdicts import CheckMethod, PropertyResult
+from poqi_checker.poqi_protocol.results.verdicts import WITHOUT_RUNS, CheckMethod
 from poqi_checker.poqi_protocol.stand_ins.scan import find_test_of_identity
-from poqi_checker.verdict import Verdict
 from poqi_common.arguments import spell_argument
 from poqi_core.properties import Property
 
-_WITHOUT_RUNS = CheckMethod.ASSUMED, CheckMethod.VACUOUS, CheckMethod.TEXT
-_NO_SEARCHES = (*_WITHOUT_RUNS, CheckMethod.PROOF, CheckMethod.BROADCAST, CheckMethod.DUTIES)
+_NO_SEARCHES = (*WITHOUT_RUNS, CheckMethod.PROOF, CheckMethod.BROADCAST, CheckMethod.DUTIES)
 
 _WITH_PREMISES = CheckMethod.COMPOSED, CheckMethod.EVIDENCE
 """The methods whose premises are checked with fewer nodes, if a question has over ten."""
@@ -50,13 +46,6 @@ def _list_searched(answer: PartialAnswer) -> list[Property]:
     return [entry for entry, result in results if result and result.method not in _NO_SEARCHES]
 
 
-def _withdraw(answer: PartialAnswer, properties: Iterable[Property], reason: str) -> None:
-    answer.take(
-        PropertyResult(one.name, Verdict.UNDETERMINED, method=one.method, reason=reason)
-        for one in map(answer.result_of, properties)
-    )
-
-
 def _require_watch(answer: PartialAnswer) -> None:
     for result in map(answer.result_of, _list_searched(answer)):
         if not result.covers_open_fields:
@@ -70,7 +59,7 @@ def _doubt_large_edits(answer: PartialAnswer) -> None:
     reason = f"no violation, but the premises of edited rules are checked only up to N={MOST_NODES}"
     searched = _list_searched(answer)
     doubted = [entry for entry in searched if answer.result_of(entry).method in _WITH_PREMISES]
-    _withdraw(answer, doubted, reason)
+    answer.withdraw(doubted, reason)
 
 
 def _doubt_identity(answer: PartialAnswer) -> None:
@@ -80,7 +69,7 @@ def _doubt_identity(answer: PartialAnswer) -> None:
             f"a rule asks for the identity of a value, with is or id ({place}), but a search keeps "
             "only one of all equal values; write == instead"
         )
-        _withdraw(answer, searched, reason)
+        answer.withdraw(searched, reason)
 
 
 def _doubt_open_outcome(answer: PartialAnswer) -> None:
@@ -100,14 +89,14 @@ def _doubt_open_outcome(answer: PartialAnswer) -> None:
                 f"{spell_argument('samples', question.samples)} to accept this bound"
             )
     if reason is not None:
-        _withdraw(answer, ending, reason)
+        answer.withdraw(ending, reason)
 
 
 def _doubt_unreached_lines(answer: PartialAnswer) -> UnreachedLines | None:
     """Withdraw the ``holds`` of a search, if a default bound may hide an edited line from it."""
     question = answer.question
     results = zip(question.properties, answer.found.results, strict=True)
-    holding = [entry for entry, result in results if result and result.method not in _WITHOUT_RUNS]
+    holding = [entry for entry, result in results if result and result.method not in WITHOUT_RUNS]
     if not holding:
         return None
     if all(map(question.is_searchable, holding)):  # The others need another network.
@@ -117,7 +106,7 @@ def _doubt_unreached_lines(answer: PartialAnswer) -> UnreachedLines | None:
     withdrawn = []
     for entry in _list_searched(answer):
         if hidden := list_hidden_lines(question, answer.result_of(entry), unreached.lines):
-            _withdraw(answer, [entry], explain_hidden_line(question, hidden[0]))
+            answer.withdraw([entry], explain_hidden_line(question, hidden[0]))
             withdrawn.append(entry.name)
     with answer.up_to_a_limit():
         if unreached.stopped_by is Resource.CTRL_C:

@@ -143,6 +143,13 @@ class PartialAnswer:
         if self._found.verdict is Verdict.VIOLATED:
             self.limits = self.limits.after_violation()
 
+    def withdraw(self, properties: Iterable[Property], reason: str) -> None:
+        """Make the ``holds`` of these properties undetermined; each keeps its method."""
+        self.take(
+            PropertyResult(one.name, Verdict.UNDETERMINED, method=one.method, reason=reason)
+            for one in map(self.result_of, properties)
+        )
+
     def end_searches(self) -> None:
         """Lift the time limit that only a violation has set, and name that as what has ended it."""
         self.limits = self._stated_limits = replace(self._stated_limits, seconds_if_violated=None)
