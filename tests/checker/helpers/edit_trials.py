@@ -44,6 +44,7 @@ from poqi_checker.poqi_protocol.planner.searches import (
 from poqi_checker.poqi_protocol.stand_ins.scan import UnsupportedError
 from poqi_checker.question import Question
 from poqi_checker.separate_views import obstacle_in_options, obstacle_in_property
+from poqi_common.public_calls import public_call
 from poqi_core.history import EVERY_FACET, Facet
 from poqi_core.properties import Property, properties_for
 from poqi_core.protocols import published
@@ -209,11 +210,11 @@ def list_holding(question: Question, properties: Sequence[Property]) -> Iterator
         yield from (f"{one.name} holds by {name}" for one in partial.found.results if one)
 
 
-def _is_from_a_rule(error: BaseException | None) -> bool:
+def is_from_a_rule(error: BaseException | None) -> bool:
     if error is None:
         return False
     is_in_step = any(frame.f_code is step.__code__ for frame, _ in walk_tb(error.__traceback__))
-    return is_in_step or _is_from_a_rule(error.__cause__)
+    return is_in_step or is_from_a_rule(error.__cause__)
 
 
 def try_case(question: Question, *, with_all_methods: bool = True) -> Trial:
@@ -225,7 +226,7 @@ def try_case(question: Question, *, with_all_methods: bool = True) -> Trial:
             try:
                 judged = reach_by_round_sets(case, most=WORK)
             except Exception as error:
-                if not _is_from_a_rule(error):
+                if not is_from_a_rule(error):
                     raise
                 reach_plainly(case)
                 return Trial(name, DIFFERING, f"only the judge meets {error!r}")
@@ -236,7 +237,7 @@ def try_case(question: Question, *, with_all_methods: bool = True) -> Trial:
     except TooLargeError, LateError:
         return Trial(name, NOT_FINISHED, "the judge" if judged is None else "the checker")
     except Exception as error:
-        if _is_from_a_rule(error):
+        if is_from_a_rule(error):
             return Trial(name, RAISED, repr(error))
         place = extract_tb(error.__traceback__)[-1]
         return Trial(name, DIFFERING, f"{error!r} in {Path(place.filename).name}:{place.lineno}")
@@ -261,7 +262,7 @@ def try_every_prediction(question: Question) -> Trial:
     except TooLargeError, LateError:
         return Trial("all cases", NOT_FINISHED)
     except Exception as error:
-        if not _is_from_a_rule(error):
+        if not is_from_a_rule(error):
             raise
         return Trial("all cases", RAISED, repr(error))
     return Trial("all cases", DIFFERING if holding else SAME, holding)
@@ -294,7 +295,7 @@ def try_edit(edit: Edit, small=SMALL, large=LARGE) -> list[Trial]:
         return next((one for one in questions if edit.line in _list_reached_lines(one)), None)
 
     first, second = choose(small) or small[0], choose(large)
-    with applied(edit):
+    with applied(edit), public_call():
         trials = [try_case(first)]
         if edit.kind == "by-order":
             trials.append(try_every_prediction(first))

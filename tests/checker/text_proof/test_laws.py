@@ -23,7 +23,14 @@ from poqi_core.protocols import published
 from poqi_core.readings import PAPER
 from poqi_core.step import step
 from tests.checker.edits.test_mutants import MUTANTS
-from tests.checker.helpers.edit_trials import LateError, cpu_limit, list_violated, reach_plainly
+from tests.checker.helpers.edit_trials import (
+    SECONDS,
+    LateError,
+    cpu_limit,
+    is_from_a_rule,
+    list_violated,
+    reach_plainly,
+)
 from tests.checker.helpers.edited_functions import edit as edit_function
 from tests.checker.helpers.partial_answers import asked
 from tests.checker.helpers.unknown_values import is_instance
@@ -99,6 +106,19 @@ def test_so_is_each_step_of_a_node_that_stays_with_its_sample_but_decides_only_o
     assert (1,) in list_covered_decisions(question.config, steps)
 
 
+def is_refuted_by_search(case) -> bool:
+    """Return whether the plain search violates integrity, before a rule raises."""
+    try:
+        with cpu_limit(SECONDS):
+            return INTEGRITY in list_violated(case, reach_plainly(case))
+    except LateError:  # Some edits of the soak have no end of states.
+        return False
+    except Exception as error:
+        if not is_from_a_rule(error):
+            raise
+        return False
+
+
 def try_edit(edit: Edit, readings, seed: int, samples: int = 2) -> str:
     """Return whether the edit is ``proved``, ``refuted`` or ``open``; it must not be both."""
     with applied(edit):
@@ -107,8 +127,7 @@ def try_edit(edit: Edit, readings, seed: int, samples: int = 2) -> str:
         (case,) = question_with(
             readings, nodes=3, case="AB?" + ",AA?" * (samples - 1), network="rounds", views=1
         ).instances()
-        with suppress(LateError, Exception), cpu_limit(scaled(ci=2, soak=10)):  # A rule may raise.
-            is_refuted = is_refuted or INTEGRITY in list_violated(case, reach_plainly(case))
+        is_refuted = is_refuted or is_refuted_by_search(case)
         try:
             assert Steps(case.config).explore()
         except UnreadableError:

@@ -293,6 +293,13 @@ HARMFUL = [
     (published, "_decide", "begin_sample(", f"{RARELY} or begin_sample("),
     (published, "_decide", "state.sample + 1,", "(state.sample + 1) % 2,"),
     (published, "_resolve_conflicts", "conflicts=()", "heard=()"),
+    *(
+        (published, "_resolve_conflicts", "conflicts=()", f"conflicts=state.conflicts * ({keeps})")
+        for keeps in (
+            "any(len({*one.labels} - {None}) > 1 for one in state.conflicts)",
+            "state.rewards[node.primary] == max(state.rewards)",
+        )
+    ),
     (published, "_declare_conflict", "state.sample + 1,", "state.sample,"),
     (published, "_take_sample", "prediction=event", "sample=event.index, prediction=event"),
     (
