@@ -68,7 +68,7 @@ def _add_model_options(parser: argparse.ArgumentParser) -> None:
     models.add_argument(
         "--device",
         metavar="NAME",
-        help="cpu, cuda, cuda:1 or mps (default: a GPU, if torch finds one)",
+        help="cpu, cuda, cuda:1 or mps (default: a GPU, if there is one)",
     )
     models.add_argument(
         "--fresh",

@@ -1,6 +1,7 @@
 """A loaded model, its errors, and how to find the inputs on which it fails."""
 
 import gc
+import re
 import sys
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -49,6 +50,19 @@ type GivenPreparation = Mapping[str, object] | Callable[[object], object]
 MODEL_SECONDS = "POQI_MODEL_SECONDS"
 """Environment variable through which a node passes its model's timeout per call, in seconds."""
 
+_OF_GPU = re.compile(
+    r"\b(CUDA|HIP)( driver| runtime)?[ _]?(error|failure)|\bcu(DNN|BLAS)(_STATUS_| error| failure)",
+    re.IGNORECASE,
+)
+"""Pattern for the errors of a GPU, as torch, ONNX Runtime and other libraries word them."""
+
+_OF_ONE_CALL = re.compile(
+    "out.?of.?memory|alloc|too many resources|not.supported|bad.param"
+    "|invalid.?(configuration|argument|value)",
+    re.IGNORECASE,
+)
+"""Pattern for those among them after which the GPU still works, and a smaller batch may succeed."""
+
 
 class RunOptions(NamedTuple):
     """What the user says for all models; see :func:`poqi.ask`."""
@@ -62,6 +76,10 @@ class RunOptions(NamedTuple):
 
 class ModelLoadError(DataError):
     """Error for a model that does not exist or cannot be loaded."""
+
+
+class BrokenDeviceError(DataError):
+    """Error of a GPU after which no call in this process can be trusted, whatever its inputs."""
 
 
 class UnansweredError(ValueError):
@@ -241,6 +259,7 @@ def in_halves[Returned](
 
     Raises:
         UnansweredError: the model's server is unreachable or busy.
+        BrokenDeviceError: the model's GPU has had a fatal error.
     """
     ends, parts = monotonic() + seconds, [slice(0, count)]
     while parts:
@@ -251,6 +270,8 @@ def in_halves[Returned](
         except UnansweredError:
             raise
         except Exception as error:
+            if fault := fatal_fault_in(error):
+                raise BrokenDeviceError(fault) from error
             found = error
         if isinstance(found, Exception):
             _free(found)
@@ -260,14 +281,38 @@ def in_halves[Returned](
             parts += [slice(middle, part.stop), slice(part.start, middle)]
 
 
-def _free(error: BaseException) -> None:
-    """Free what a failed call has allocated, which the frames of its exception still hold."""
+def _with_causes(error: BaseException) -> Iterator[BaseException]:
     causes, seen = [error], set[int]()
     while causes:
         if id(cause := causes.pop()) not in seen:
             seen.add(id(cause))
-            clear_frames(cause.__traceback__)
+            yield cause
             causes += filter(None, (cause.__cause__, cause.__context__))
+
+
+def fatal_fault_in(error: BaseException) -> str:
+    """Return the fatal error of a GPU that has caused an exception; "" if none has."""
+    for cause in _with_causes(error):
+        if isinstance(cause, ValueError | LookupError):  # These quote an input, or a server.
+            continue
+        for line in reason_of(cause).splitlines():
+            if found := _OF_GPU.search(line):
+                # After a semicolon, ONNX Runtime quotes its own source, with any words.
+                if not _OF_ONE_CALL.search(line[found.start() :].partition(";")[0]):
+                    return line
+                break
+    return ""
+
+
+def is_fault_of_device(error: BaseException) -> bool:
+    """Return whether an exception says nothing about the form of the inputs."""
+    return is_out_of_memory(error) or bool(fatal_fault_in(error))
+
+
+def _free(error: BaseException) -> None:
+    """Free what a failed call has allocated, which the frames of its exception still hold."""
+    for cause in _with_causes(error):
+        clear_frames(cause.__traceback__)
     if is_out_of_memory(error):
         gc.collect()
         if "torch.cuda" in sys.modules:

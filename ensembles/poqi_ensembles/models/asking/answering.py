@@ -20,10 +20,17 @@ from poqi_ensembles.models.cache.authors import TAKEOVER, AuthorCount
 from poqi_ensembles.models.cache.outputs import CachedAnswers, ScoreRow
 from poqi_ensembles.models.functions import FreshImport
 from poqi_ensembles.models.inputs.input_set import InputSet
-from poqi_ensembles.models.model import Features, ModelLoadError, RunOptions, UnansweredError
+from poqi_ensembles.models.model import (
+    BrokenDeviceError,
+    Features,
+    ModelLoadError,
+    RunOptions,
+    UnansweredError,
+)
 from poqi_ensembles.models.options import unused_options
 from poqi_ensembles.reading.doubts import stop_at_doubts
 from poqi_runner.arrays import AnyArray
+from poqi_runner.errors import setting
 
 _SAVE_SECONDS, _SAVE_SHARE = 2.0, 0.02
 """Answers are saved every ``_SAVE_SECONDS``, unless that takes more than a share of the time."""
@@ -119,6 +126,12 @@ class AnsweringModel(ABC):
             if isinstance(error, UnansweredError):
                 message = f"{error}; the same command continues where it stopped"
                 raise ModelLoadError(message) from None
+            if isinstance(error, BrokenDeviceError):
+                raise ModelLoadError(
+                    f"the GPU has failed under {self._name}: {error}; the answers so far are kept, "
+                    "and a new process continues with them; if it fails again, try "
+                    f"{setting('device', 'cpu')}"
+                ) from error.__cause__
             raise
         arrays = self._save()
         preparation = str(file.about.get("preparation", ""))

@@ -33,7 +33,7 @@ from poqi_ensembles.models.model import (
     LoadedModel,
     NetworkCall,
     UnansweredError,
-    is_out_of_memory,
+    is_fault_of_device,
 )
 from poqi_ensembles.models.networks.forward import ForwardSignature
 
@@ -229,7 +229,7 @@ class InputForms:
             try:
                 checked = check(form.call(request))
             except Exception as error:
-                if isinstance(error, UnansweredError) or is_out_of_memory(error):
+                if isinstance(error, UnansweredError) or is_fault_of_device(error):
                     raise
                 if form is self._told:
                     told = error

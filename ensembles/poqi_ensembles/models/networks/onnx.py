@@ -56,6 +56,9 @@ _PICTURES, _TEXTS = "preprocessor_config.json", "tokenizer_config.json"
 _PROVIDERS = {"cpu": "CPU", "cuda": "CUDA", "mps": "CoreML"}
 """Device -> the first word of its execution provider."""
 
+_GPUS = ("CUDA", "MIGraphX", "ROCM", "Dml")
+"""The same for the default.  CoreML is on every Mac and may halve the precision, so it is none."""
+
 _LABELS = ("label", "output_label", "predicted_label", "class_labels")
 """Names that converters give to the output with a classifier's own decision."""
 
@@ -73,9 +76,9 @@ class _OnnxModel(TensorModel):
         super().__init__(address)
         options = onnxruntime.SessionOptions()
         options.log_severity_level = 4  # It would print each error that it also raises.
-        providers = None if device is None else [_provider_for(device)]
+        providers = _usual_providers() if device is None else [_provider_for(device)]
         self._session = onnxruntime.InferenceSession(address.place, options, providers)
-        if providers and providers[0][0] not in self._session.get_providers():
+        if device is not None and providers[0][0] not in self._session.get_providers():
             raise ModelLoadError(f"ONNX Runtime cannot start on {setting('device', device)}")
         self.inputs = [
             Tensor(
@@ -120,6 +123,15 @@ class _OnnxModel(TensorModel):
         for feed in feeds:
             found = self._session.run(outputs, {one.name: values for values, one in feed})
             yield dict(zip(outputs, map(np.asarray, found), strict=True))
+
+
+def _usual_providers() -> list[str]:
+    """Return a GPU that ONNX Runtime has, and the processor for what that cannot run."""
+    import onnxruntime
+
+    available = onnxruntime.get_available_providers()
+    gpus = [name for one in _GPUS if (name := f"{one}ExecutionProvider") in available]
+    return [*gpus[:1], "CPUExecutionProvider"]
 
 
 def _provider_for(device: str) -> tuple[str, dict[str, str]]:

@@ -25,7 +25,7 @@ from poqi_ensembles.models.model import (
     NetworkCall,
     RunOptions,
     distinct_classes,
-    is_out_of_memory,
+    is_fault_of_device,
 )
 from poqi_ensembles.models.names import ModelAddress
 from poqi_ensembles.models.networks.checkpoints import Weights, without_wrappers
@@ -286,10 +286,13 @@ class _Colours:
         try:
             return self._settled(call)
         except Exception as error:
-            for own in [] if is_out_of_memory(error) else [*self._guessed]:
+            for own in [] if is_fault_of_device(error) else [*self._guessed]:
                 self._guessed = {own: not own}
-                with suppress(Exception):
+                try:
                     return self._settled(call)
+                except Exception as other:
+                    if is_fault_of_device(other):
+                        raise
             raise
 
     def _settled(self, call: Callable[[], object]) -> object:
