@@ -23,7 +23,7 @@ NODES = range(4, 32, 3)
 
 CLASSES = 10
 
-METHODS = "paper", "synchronous", "hardened", "majority"
+METHODS = "paper", "synchronous", "hardened", "majority", "mean"
 
 
 def measure(labels: list[int]) -> list[ExperimentRow]:

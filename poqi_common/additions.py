@@ -48,7 +48,7 @@ _COLUMNS = {
         "method|attack|varies|faulty_nodes|assumption|rules": _TEXT,
         "liars|seeds": _COUNT,
         "accuracy|low|high|differ|certified|difference|p_value": _NUMBER,
-        "no_label|stuck|difference_(low|high)|(messages|bytes|delays)(_p99)?": _NUMBER,
+        "no_label|stuck|unfinished|difference_(low|high)|(messages|bytes|delays)(_p99)?": _NUMBER,
     },
     FileKind.TABLE_OF_A_HISTORY: {
         "model|(agreed_)?(label|number)|time": _TEXT,

@@ -33,7 +33,13 @@ CLAIMS = {
 }
 
 EVIDENCE = {
-    "Little must be exchanged": ("In part", "paper 96.5 244 4,781", "42 1,680", "138 94,320"),
+    "Little must be exchanged": (
+        "In part",
+        "paper 96.5 244 4,781",
+        "42 168",
+        "42 1,680",
+        "138 94,320",
+    ),
     "Validity": ("Holds", "validity holds assumed"),
     "Agreement": ("Fails", "agreement violated"),
     "Integrity": ("Holds", "integrity holds proof from the text"),

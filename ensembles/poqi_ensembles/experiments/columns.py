@@ -4,20 +4,26 @@ from collections.abc import Sequence
 from typing import NamedTuple
 
 from poqi_common.words import percent, percent_at_least
-from poqi_ensembles.experiments.rows import ExperimentRow, has_costs
+from poqi_ensembles.experiments.rows import ExperimentRow, has_costs, state_assumptions
 
 
 class Block(NamedTuple):
-    """Some columns; ``figures`` has the cells of each of the ``rows``."""
+    """Some columns; ``figures`` has the cells of each of the ``rows``.
+
+    The ``footnotes`` say what the figures must not be printed without.
+    """
 
     rows: Sequence[ExperimentRow]
     head: Sequence[str]
     figures: Sequence[Sequence[str]]
+    footnotes: Sequence[str] = ()
 
     def without_empty_rows(self) -> Block:
         """Return the block as a table of its own, which needs no row for the first method."""
         kept = [place for place, cells in enumerate(self.figures) if any(cells)]
-        return Block([self.rows[at] for at in kept], self.head, [self.figures[at] for at in kept])
+        return self._replace(
+            rows=[self.rows[at] for at in kept], figures=[self.figures[at] for at in kept]
+        )
 
 
 def format_accuracies(rows: Sequence[ExperimentRow]) -> Block:
@@ -36,7 +42,7 @@ def format_accuracies(rows: Sequence[ExperimentRow]) -> Block:
         ]
         for row in rows
     ]
-    return Block(rows, [*head, *["varies"] * has_seeds], figures)
+    return Block(rows, [*head, *["varies"] * has_seeds], figures, state_assumptions(rows))
 
 
 def format_differences(rows: Sequence[ExperimentRow]) -> Block | None:
@@ -48,8 +54,22 @@ def format_differences(rows: Sequence[ExperimentRow]) -> Block | None:
 
 def format_costs(rows: Sequence[ExperimentRow]) -> Block | None:
     """Return the costs of a sample; None if they were not measured."""
+    if not has_costs(rows):
+        return None
     head = "messages", "p99", "bytes", "p99", "delays", "p99"
-    return Block(rows, head, [*map(_format_cost, rows)]) if has_costs(rows) else None
+    if not (footnotes := explain_unfinished(rows)):
+        return Block(rows, head, [*map(_format_cost, rows)])
+    figures = [[*_format_cost(row), percent(row.unfinished or 0.0, 2)] for row in rows]
+    return Block(rows, (*head, "never"), figures, footnotes)
+
+
+def explain_unfinished(rows: Sequence[ExperimentRow]) -> list[str]:
+    """Return a sentence on what the mean of the delays leaves out, if it leaves out any sample."""
+    sentence = (
+        "never: the % of samples that an honest node never finishes. The mean of the delays leaves "
+        "them out. Their delay is infinite, so above 1 % there is no p99."
+    )
+    return [sentence] if any(row.unfinished for row in rows) else []
 
 
 def _format_difference(row: ExperimentRow) -> list[str]:

@@ -11,6 +11,7 @@ from poqi_core.messages.prediction import ABSTAINS
 from poqi_ensembles.experiments.lying import Conspiracy, RunSetting
 from poqi_ensembles.experiments.methods import (
     AnyMethod,
+    BaselineMethod,
     Ensemble,
     InsideMethod,
     LocalMethod,
@@ -137,7 +138,7 @@ def _simulate(
     attack: Attack,
     log: EvidenceLog | None = None,
 ) -> tuple[Simulation, SimulatedRun, Costs | None]:
-    meter = CostMeter(config, ensemble.outputs.classes) if ensemble.costs else None
+    meter = CostMeter(config, _count_scores(ensemble)) if ensemble.costs else None
     simulation = Simulation(
         config, vectors, attack, SendingOrder(), log, is_plain=ensemble.simulate, meter=meter
     )
@@ -175,8 +176,15 @@ def _run_locally(
     labels = _decide_at_each_node(method, decide, honest, have_same_input=lies.shape[1] == 1)
     outputs, costs = ensemble.outputs, None
     if ensemble.costs:
-        costs = cost_of_broadcast(len(honest), outputs.nodes, outputs.samples, outputs.classes)
+        is_vote = isinstance(method, BaselineMethod) and method.name == "majority"
+        scores = 0 if is_vote else _count_scores(ensemble)
+        costs = cost_of_broadcast(len(honest), outputs.nodes, outputs.samples, scores)
     return _Decisions(labels, has_large_lies=_are_large(lies), costs=costs)
+
+
+def _count_scores(ensemble: Ensemble) -> int:
+    """Return how many scores a model has for a sample.  No node has to send a one-hot row."""
+    return 0 if ensemble.outputs.are_votes else ensemble.outputs.classes
 
 
 def _decide_at_each_node(

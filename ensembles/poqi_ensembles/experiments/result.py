@@ -13,6 +13,7 @@ from poqi_common.output import save_result
 from poqi_common.terminal import fitted
 from poqi_common.words import counted, joined, percent
 from poqi_ensembles.agreement.export import TABLES, Results, format_of, serialized
+from poqi_ensembles.experiments.columns import explain_unfinished
 from poqi_ensembles.experiments.figure import FIGURES, NEEDS_MATPLOTLIB, draw, rendered
 from poqi_ensembles.experiments.rows import ExperimentRow, has_costs, state_assumptions
 from poqi_ensembles.experiments.schedule import Runs
@@ -27,7 +28,7 @@ if TYPE_CHECKING:
 _OPTIONAL_FIGURES = (
     *("certified", "difference", "p_value", "no_label", "stuck"),
     *("difference_low", "difference_high"),
-    *("messages", "messages_p99", "bytes", "bytes_p99", "delays", "delays_p99"),
+    *("messages", "messages_p99", "bytes", "bytes_p99", "delays", "delays_p99", "unfinished"),
 )
 
 _HOW_TO_INSTALL = {"pandas": install_hint("experiments"), "polars": "pip install polars"}
@@ -67,7 +68,8 @@ class Experiment:
         ``varies``, ``differ``, ``certified``, ``difference``, ``p_value``, ``seeds``,
         ``faulty_nodes``, ``assumption``, ``rules``, ``no_label``, ``stuck``, ``difference_low``
         and ``difference_high``.  The costs ``messages``, ``bytes`` and ``delays``, each also with
-        ``_p99``, are empty without ``costs=True``.  ``docs/guide/experiments.md`` explains them.
+        ``_p99``, and ``unfinished`` are empty without ``costs=True``.
+        ``docs/guide/experiments.md`` explains them.
 
         Args:
             package: ``pandas`` or ``polars``.
@@ -145,10 +147,11 @@ class Experiment:
         if has_costs(self.rows):
             notes.append(
                 f"Costs: for one sample, with the 99th percentile p99. Only what honest nodes send "
-                f"counts, with {NUMBER} bytes for a number, {SCORE} for a score and {SIGNATURE} "
-                "for a signature. Delays last until all have decided, and leave out timeouts and "
-                "unfinished samples."
+                f"counts, with {NUMBER} bytes for a label or a number, {SCORE} for a score and "
+                f"{SIGNATURE} for a signature. Delays last until all have decided, and leave out "
+                "timeouts."
             )
+            notes += explain_unfinished(self.rows)
         if self.label_match:
             notes.append(self.label_match.describe())
         if self.advice:

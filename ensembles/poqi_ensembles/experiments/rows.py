@@ -55,7 +55,8 @@ class ExperimentRow(NamedTuple):
         bytes_p99: its 99th percentile.
         delays: the mean number of message delays until the last honest node has decided, over the
             samples that all finish; None if there is no such sample.
-        delays_p99: its 99th percentile.
+        delays_p99: its 99th percentile over all samples; None if more than 1 % are unfinished.
+        unfinished: the samples that an honest node never finishes, so that their delay is infinite.
     """
 
     method: str
@@ -83,6 +84,7 @@ class ExperimentRow(NamedTuple):
     bytes_p99: int | None = None
     delays: float | None = None
     delays_p99: int | None = None
+    unfinished: float | None = None
 
     @property
     def title(self) -> str:
@@ -169,9 +171,12 @@ def _with_comparison(
 def _with_costs(row: ExperimentRow, own: Sequence[Measurement]) -> ExperimentRow:
     """Add the costs, over the samples of all seeds."""
     costs = [run.costs for run in own if run.costs]
+    if not costs:
+        return row
+    unfinished = sum(one.unfinished for one in costs)
     messages, messages_p99 = sum_up(one.messages for one in costs)
     size, size_p99 = sum_up(one.bytes for one in costs)
-    delays, delays_p99 = sum_up(one.delays for one in costs)
+    delays, delays_p99 = sum_up((one.delays for one in costs), infinite=unfinished)
     return row._replace(
         messages=messages,
         messages_p99=messages_p99,
@@ -179,4 +184,5 @@ def _with_costs(row: ExperimentRow, own: Sequence[Measurement]) -> ExperimentRow
         bytes_p99=size_p99,
         delays=delays,
         delays_p99=delays_p99,
+        unfinished=unfinished / sum(len(run.right) for run in own),
     )

@@ -23,7 +23,7 @@ from poqi_ensembles.experiments.columns import (
     format_differences,
 )
 from poqi_ensembles.experiments.latex import escape_latex
-from poqi_ensembles.experiments.rows import ExperimentRow, state_assumptions
+from poqi_ensembles.experiments.rows import ExperimentRow
 
 _PAGE = 64
 _TITLE_ON_PAGE = 20
@@ -35,7 +35,7 @@ _MARKDOWN = re.compile(r"[\\`*\[\]<>|&$~]|(?<![^\W_])_|_(?![^\W_])")
 _SETTINGS = r"""\providecommand{\toprule}{\hline}%
 \providecommand{\midrule}{\hline}%
 \providecommand{\bottomrule}{\hline}%
-\small\setlength{\tabcolsep}{3.5pt}%
+\small\setlength{\tabcolsep}{3pt}%
 """
 """LaTeX with which the table fits the width of an article, and compiles without booktabs too."""
 
@@ -47,12 +47,11 @@ def as_text(rows: Sequence[ExperimentRow]) -> str:
     """Return the tables for a terminal; one that is longer than a screen ends with its head too."""
     # What comes last stays on the screen.
     blocks = filter(None, [format_differences(rows), format_accuracies(rows), format_costs(rows)])
-    return "\n\n".join(_format_block(*block.without_empty_rows()) for block in blocks)
+    return "\n\n".join(map(_format_block, blocks))
 
 
-def _format_block(
-    rows: Sequence[ExperimentRow], head: Sequence[str], figures: Sequence[Sequence[str]]
-) -> str:
+def _format_block(block: Block) -> str:
+    rows, head, figures, _ = block.without_empty_rows()
     widths = [max(map(len, column)) + 2 for column in zip(head, *figures, strict=True)]
     room = columns() - sum(widths)
     titles = [f"  {row.title}" for row in rows]
@@ -99,12 +98,9 @@ def as_latex(rows: Sequence[ExperimentRow], notes: Sequence[str], warnings: list
     """
     unknown: set[str] = set()
     escaped = partial(escape_latex, unknown=unknown)
-    first, *others = _list_blocks(rows)
-    # The comments with the notes are not printed, so the assumptions stand below the bounds.
-    parts = ["\n".join(_list_latex_lines(first, state_assumptions(rows), escaped))]
-    parts += ("\n".join(_list_latex_lines(block, [], escaped)) for block in others)
+    parts = ["\n".join(_list_latex_lines(block, escaped)) for block in _list_blocks(rows)]
     table = _BETWEEN.join(parts)
-    if others:
+    if len(parts) > 1:
         table = f"\\begin{{tabular}}{{@{{}}l@{{}}}}\n{table}\n\\end{{tabular}}"
     if unknown:
         warnings.append(
@@ -118,10 +114,8 @@ def as_latex(rows: Sequence[ExperimentRow], notes: Sequence[str], warnings: list
     return f"{head}\\begingroup\n{_SETTINGS}{table}%\n\\endgroup\n"
 
 
-def _list_latex_lines(
-    block: Block, footnotes: Sequence[str], escaped: Callable[[str], str]
-) -> Iterator[str]:
-    rows, head, figures = block.without_empty_rows()
+def _list_latex_lines(block: Block, escaped: Callable[[str], str]) -> Iterator[str]:
+    rows, head, figures, footnotes = block.without_empty_rows()
 
     def format_line(*cells: str) -> str:
         return " & ".join(map(escaped, cells)) + r" \\"
@@ -143,7 +137,7 @@ def _list_latex_lines(
                 title = ""
             yield format_line(title, *figures[place])
     yield r"\bottomrule"
-    for sentence in footnotes:
+    for sentence in footnotes:  # The comments with the notes are not printed.
         yield from span(sentence, r"\footnotesize ")
     yield r"\end{tabular}"
 

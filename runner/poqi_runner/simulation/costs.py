@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from poqi_core import Config
 from poqi_core.messages.message_types import Message
-from poqi_runner.simulation.message_size import SCORE, MessageSizes
+from poqi_runner.simulation.message_size import MessageSizes, size_of_prediction
 
 type Histogram = Sequence[tuple[int, int]]
 """Each value, in ascending order, with the number of samples that have it."""
@@ -25,23 +25,32 @@ class Costs(NamedTuple):
         messages: what honest nodes have sent during a sample, counted once for each recipient.
         bytes: the size of these messages, by :mod:`.message_size`.
         delays: from the start of a sample until the last honest node has decided it, or knows that
-            it has no label.  A sample that some honest node never finishes is left out.
+            it has no label.  A sample that some honest node never finishes has no entry.
     """
 
     messages: Histogram
     bytes: Histogram
     delays: Histogram
 
+    @property
+    def unfinished(self) -> int:
+        """The number of samples whose delay is infinite."""
+        return sum(dict(self.messages).values()) - sum(dict(self.delays).values())
 
-def cost_of_broadcast(honest: int, nodes: int, samples: int, classes: int) -> Costs:
-    """Return the costs if each of the ``honest`` nodes only sends its scores to all others."""
+
+def cost_of_broadcast(honest: int, nodes: int, samples: int, scores: int) -> Costs:
+    """Return the costs if each ``honest`` node sends all others its ``scores``, or else a label."""
     messages = honest * (nodes - 1)
-    each = messages, messages * classes * SCORE, min(messages, 1)
+    each = messages, messages * size_of_prediction(scores), min(messages, 1)
     return Costs(*([(value, samples)] for value in each))
 
 
-def sum_up(histograms: Iterable[Histogram]) -> tuple[float, int] | tuple[None, None]:
-    """Return the mean of all values, and the least one that 99 % of them do not exceed."""
+def sum_up(histograms: Iterable[Histogram], infinite: int = 0) -> tuple[float | None, int | None]:
+    """Return the mean of all values, and the least one that 99 % of them do not exceed.
+
+    So many further values are ``infinite``.  They count for the percentile, which is None if it is
+    one of them, but not for the mean.
+    """
     counts = Counter[int]()
     for histogram in histograms:
         counts.update(dict(histogram))
@@ -49,15 +58,15 @@ def sum_up(histograms: Iterable[Histogram]) -> tuple[float, int] | tuple[None, N
         return None, None
     values = sorted(counts)
     up_to = zip(values, accumulate(counts[value] for value in values), strict=True)
-    percentile = next(value for value, count in up_to if 100 * count >= 99 * total)
-    return sum(value * count for value, count in counts.items()) / total, percentile
+    covering = (value for value, count in up_to if 100 * count >= 99 * (total + infinite))
+    return sum(value * count for value, count in counts.items()) / total, next(covering, None)
 
 
 class CostMeter:
     """Follows a :class:`.PlainExchange` from its first sample, in a :class:`.SendingOrder`."""
 
-    def __init__(self, config: Config, classes: int) -> None:
-        self._sizes = MessageSizes(config, classes)
+    def __init__(self, config: Config, scores: int) -> None:
+        self._sizes = MessageSizes(config, scores)
         self._now = 0
         self._arriving = 0
         """The events that still arrive at the present time."""

@@ -1,9 +1,10 @@
 """The bytes of a message, by a model that reads its fields, whatever an edit has added.
 
 A node, view, sample, label, reward or flag is a *number*, and a field of the type ``Prediction``
-has a *score* for each class.  The published protocol needs no *signature*: its links prove the
-sender.  In the repaired protocols, each message has its sender's.  A quoted message brings its own,
-and a field ``signers`` has one for each node that it names.  Headers and lengths are not counted.
+has a *score* for each class, or a label if the models give no scores.  The published protocol needs
+no *signature*: its links prove the sender.  In the repaired protocols, each message has its
+sender's.  A quoted message brings its own, and a field ``signers`` has one for each node that it
+names.  Headers and lengths are not counted.
 """
 
 from collections.abc import Collection, Iterator, Mapping
@@ -33,12 +34,17 @@ SIGNATURE = 64
 _QUOTABLE = (*get_args(Message), Endorsement)
 
 
-class MessageSizes:
-    """The sizes of the messages of one protocol, whose nodes score so many ``classes``."""
+def size_of_prediction(scores: int) -> int:
+    """Return the bytes of a prediction with so many ``scores``; without any, it is a label."""
+    return SCORE * scores if scores else NUMBER
 
-    def __init__(self, config: Config, classes: int) -> None:
+
+class MessageSizes:
+    """The sizes of the messages of one protocol, whose models give so many ``scores``."""
+
+    def __init__(self, config: Config, scores: int) -> None:
         self._own_signature = SIGNATURE * config.uses_evidence
-        self._scores = SCORE * classes
+        self._prediction = size_of_prediction(scores)
         self._known: dict[tuple[int, int], tuple[object, int]] = {}
         """The ids of a part and of its type -> that part, which keeps its id taken, and its size.
         Most messages about a sample quote the very same evidence."""
@@ -80,7 +86,7 @@ class MessageSizes:
             return 0
         # A simulation passes a bare label where real nodes send the scores behind it.
         if isinstance(value, Softmax) or (isinstance(value, int) and Softmax in hints):
-            return self._scores
+            return self._prediction
         if isinstance(value, Rational | Enum) or Literal in map(get_origin, hints):
             return NUMBER
         if isinstance(value, Real):

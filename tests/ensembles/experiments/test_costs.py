@@ -13,6 +13,7 @@ from poqi.main import main
 from poqi_core.protocols import hardened
 from poqi_runner.simulation.costs import sum_up
 from poqi_runner.simulation.message_size import NUMBER, SCORE, SIGNATURE
+from poqi_runner.voting.baselines import BASELINES
 from poqi_runner.voting.significance import interval_of_difference
 from tests.checker.helpers.edited_functions import edit
 from tests.commands.comparing.test_compare import CORE
@@ -68,7 +69,8 @@ def test_a_unanimous_sample_costs_what_the_formulas_say(n: int, on_votes) -> Non
                 (pairs, prepare + NUMBER + quorum * SIGNATURE),
             ],
         ),
-        "majority": (1, [(pairs, scores)]),
+        "majority": (1, [(pairs, NUMBER)]),
+        "mean": (1, [(pairs, scores)]),
     }
     for row in on_votes("0" * n, "0" * n, methods=[*flows]):
         delays, kinds = flows[row.method]
@@ -87,7 +89,7 @@ def test_the_messages_are_the_honest_ones_of_an_evaluation(
     options = {"methods": profile, "attacks": attack, "faults": 1}
     (row,) = experiment(scores, truth, costs=True, **options).rows
     (plain,) = experiment(scores, truth, **options).rows
-    assert plain == row._replace(**dict.fromkeys(COSTS))
+    assert plain == row._replace(**dict.fromkeys(COSTS), unfinished=None)
     np.save(tmp_path / "outputs.npy", scores)
     np.save(tmp_path / "labels.npy", truth)
     files = f"--outputs {tmp_path / 'outputs.npy'} --labels {tmp_path / 'labels.npy'}"
@@ -108,6 +110,17 @@ def test_a_rule_inside_costs_its_protocol_and_a_function_one_broadcast(experimen
     assert list_costs(rows[2]) == list_costs(rows[3]) == [9, 9, 27 * SCORE, 27 * SCORE, 1, 1]
 
 
+def test_no_method_pays_for_scores_that_the_models_do_not_give(experiment) -> None:
+    methods = *PROTOCOLS, *BASELINES, lambda scores: scores[0].argmax(axis=-1)
+    options = {"methods": methods, "liars": 0, "costs": True, "kind": "votes"}
+    few, many = (
+        experiment(np.zeros((4, 1), int), [0], classes=range(classes), **options).rows
+        for classes in (2, 50)
+    )
+    assert [*map(list_costs, few)] == [*map(list_costs, many)]
+    assert {row.bytes for row in many[len(PROTOCOLS) :]} == {12 * NUMBER}
+
+
 def test_a_conflict_sample_waits_for_the_next_decision(on_votes) -> None:
     (row,) = on_votes("0123", "0000", methods="paper")
     # Each of the four views has a proposal and the votes against it.
@@ -118,10 +131,33 @@ def test_a_conflict_sample_waits_for_the_next_decision(on_votes) -> None:
 
 def test_stuck_samples_have_no_delay_but_those_that_agree_on_no_label_do(on_votes) -> None:
     paper, repaired = on_votes("0000111", "0000000", "0011223", "0000000", methods=PROTOCOLS[::2])
-    assert (paper.stuck, paper.no_label, paper.delays_p99) == (0.25, 0.25, 7 * 2 + 5)
+    assert (paper.stuck, paper.no_label, paper.unfinished) == (0.25, 0.25, 0.25)
+    assert (paper.delays, paper.delays_p99) == ((5 + 7 * 2 + 5 + 5) / 3, None)
     assert (repaired.stuck, repaired.no_label, repaired.delays) == (0, 0.25, 4)
     (alone,) = on_votes("0011223", methods="hardened")
     assert alone.delays == 4
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("attack", ["equivocating", "colluding", "random"])
+def test_stuck_samples_are_unfinished_and_can_leave_no_percentile(attack, experiment, drawn):
+    options = {"methods": ["paper", "experiments", "mean"], "attacks": attack, "liars": [1, 2]}
+    found = experiment(*drawn(2, samples=10), costs=True, seeds=2, **options)
+    for row in found.rows:
+        assert row.stuck <= row.unfinished + 1e-9
+        assert (row.delays_p99 is None) == (row.unfinished > 0.01)
+    assert {row.delays_p99 is None for row in found.rows} == {True, False}
+
+
+def test_a_table_prints_what_the_mean_of_the_delays_leaves_out(experiment, tmp_path) -> None:
+    for third, is_left_out in ([0, 1, 2, 3], True), ([0, 0, 0, 0], False):
+        votes = np.array([[0] * 4, [1] * 4, third]).T
+        found = experiment(votes, [0, 1, 0], methods="paper", liars=0, costs=True, kind="votes")
+        found.save(file := tmp_path / f"{is_left_out}.tex")
+        typeset = re.sub(r"(?m)^%.*", "", file.read_text("utf-8"))
+        for text in typeset, repr(found):
+            last_row = [line for line in text.splitlines() if re.match(" *paper +[&0-9]", line)][-1]
+            assert ("33.33" in last_row, "infinite" in text) == (is_left_out,) * 2
 
 
 @pytest.mark.slow
@@ -136,9 +172,14 @@ def test_the_percentile_is_the_least_value_that_covers_99_per_cent_of_all_seeds(
     random = np.random.default_rng(0)
     for size in 1, 50, 100, 101, 400:
         seeds = random.geometric(0.05, (3, size))
-        histograms = (zip(*np.unique(one, return_counts=True), strict=True) for one in seeds)
+        histograms = [[*zip(*np.unique(one, return_counts=True), strict=True)] for one in seeds]
         expected = seeds.mean(), np.percentile(seeds, 99, method="inverted_cdf")
         assert sum_up(histograms) == pytest.approx(expected)
+        for infinite in 1, 3, 4, 12, 13:
+            every = np.append(seeds, [np.inf] * infinite)
+            percentile = np.percentile(every, 99, method="inverted_cdf")
+            expected = seeds.mean(), None if np.isinf(percentile) else percentile
+            assert sum_up(histograms, infinite) == pytest.approx(expected)
 
 
 @pytest.mark.slow  # Starts other programs.
@@ -217,7 +258,14 @@ def test_every_form_has_the_costs(drawn, experiment, tmp_path, monkeypatch, caps
     for place, row in enumerate(found.rows):
         if row.method == "paper":
             continue
-        for name in *COSTS, "no_label", "stuck", "difference_low", "difference_high":
+        for name in *COSTS, "no_label", "stuck", "unfinished", "difference_low", "difference_high":
+            if getattr(row, name) is None:
+                assert (name, documents[place][name], table[place][name]) == (
+                    "delays_p99",
+                    None,
+                    "",
+                )
+                continue
             cells = documents[place][name], float(table[place][name])
             cells += tuple(frame[name][place] for frame in frames)
             assert cells == (getattr(row, name),) * 4

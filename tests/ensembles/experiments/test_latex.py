@@ -71,7 +71,7 @@ def test_a_table_fits_the_width_of_an_article(tmp_path):
     row = ExperimentRow("synchronous+weighted", "adaptive", 5, *figures)
     costs = {"messages": 27_900.0, "bytes": 99e6, "bytes_p99": 99_000_000, "delays": 100.0}
     row = row._replace(no_label=1.0, difference_low=-1.0, difference_high=-1.0, **costs)
-    row = row._replace(messages_p99=27_900, delays_p99=100)
+    row = row._replace(messages_p99=27_900, delays_p99=100, unfinished=1.0)
     long = row._replace(method="the geometric median of calibrated scores " * 3, varies="seeds")
     table = as_latex([row, long], ["Run:\n  poqi certify -f 5 --verbose"], [])
     assert "\n%   poqi certify -f 5 --verbose\n" in table
