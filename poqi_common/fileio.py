@@ -77,8 +77,8 @@ def replacing(path: Path, *, private: bool = False) -> Iterator[BinaryIO]:
     """Open a file that replaces ``path`` when the ``with`` block ends without an exception.
 
     If ``path`` is a symbolic link, its target is replaced.  A device such as ``/dev/stdout`` is
-    written to directly.  A replaced file keeps its mode, group and owner.  If ``private`` is True,
-    only the owner may read the file.
+    written to directly.  A replaced file keeps its mode, group, owner and ACL.  If ``private`` is
+    True, only the owner may read the file.
 
     Raises:
         OSError: the file cannot be written.  An existing file stays unchanged.
@@ -126,6 +126,7 @@ def _copy_access(old: Path, new: Path, *, private: bool) -> None:
     """
     with suppress(OSError):
         found = old.stat()
+        _drop_inherited_acl(new)
         if private:
             new.chmod(found.st_mode & 0o700)
             return
@@ -136,6 +137,16 @@ def _copy_access(old: Path, new: Path, *, private: bool) -> None:
         os.utime(new)
         if new.stat().st_uid != found.st_uid:
             os.chown(new, found.st_uid, -1)
+
+
+def _drop_inherited_acl(path: Path) -> None:
+    """Remove the further readers and writers that a new file has from its folder's default ACL."""
+    if sys.platform == "linux":
+        try:
+            os.removexattr(path, "system.posix_acl_access")
+        except OSError as error:
+            if error.errno not in (errno.ENODATA, errno.ENOTSUP):
+                raise
 
 
 def write_file(path: Path, content: str | bytes, *, private: bool = False) -> None:

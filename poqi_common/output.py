@@ -1,13 +1,14 @@
 """Output files: check paths and write results.
 
-Writes are atomic.  A command replaces a file only if it is empty, or is of the very kind that is
-being written and has nothing that PoQI would not write.  A write-protected file is never replaced.
+Writes are atomic.  A command or a method ``save`` replaces a file only if it is empty, or is of the
+very kind that is being written and has nothing that PoQI would not write.  An input or a
+write-protected file is never replaced.
 """
 
 import errno
 import os
 import sys
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Collection, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from io import BytesIO
@@ -18,6 +19,7 @@ from poqi_common.additions import find_addition
 from poqi_common.errors import CommandError, Exit
 from poqi_common.file_kinds import NO_KIND, FileKind, kind_of, sealed
 from poqi_common.fileio import redirected_descriptor, write_file
+from poqi_common.public_calls import once_in_a_call
 
 STANDARD_STREAM = Path("-")
 """Path ``-``, which stands for standard output or standard input."""
@@ -41,10 +43,26 @@ def protecting(named: Iterable[Path]) -> Iterator[None]:
         _NAMED.reset(before)
 
 
-def protect(path: Path) -> None:
-    """Add a file that the running command reads to those that :func:`protecting` has got."""
-    if named := _NAMED.get():
-        _NAMED.set((*named, path))
+def protect(*paths: str | Path) -> None:
+    """Keep the results of the running command or public function from replacing these inputs."""
+    once_in_a_call(_inputs_of_call).update(map(os.path.abspath, paths))
+
+
+def _inputs_of_call() -> set[str]:
+    return set()
+
+
+class KnowsInputs:
+    """Base of a dataclass that remembers the files which were read in the call that made it."""
+
+    _inputs: Collection[str] = ()
+
+    def __post_init__(self) -> None:
+        vars(self)["_inputs"] = frozenset(once_in_a_call(_inputs_of_call))
+
+    def _protect_inputs(self) -> None:
+        """Count these files among the inputs of the running call, which builds on this result."""
+        protect(*self._inputs)
 
 
 def is_same_file(one: Path, other: Path) -> bool:
@@ -64,24 +82,27 @@ def _is_standard_output(path: Path) -> bool:
     return path == STANDARD_STREAM or redirected_descriptor(path) == 1
 
 
-def _check_is_no_input(path: Path, kind: FileKind) -> None:
+def _check_is_no_input(path: Path, kind: FileKind, inputs: Collection[str]) -> None:
     """Check that a file of this ``kind`` does not take the place of an input, or of an output."""
     is_updated = kind in _UPDATED and kind is not NO_KIND
     if is_updated and (not path.exists() or _read_kind(path) is kind):
         return
     if sum(is_same_file(path, other) for other in _NAMED.get()) > 1:
-        raise CommandError(
-            f"cannot write {path}: the command also reads or writes it; name another output file"
-        )
+        raise _refusal(path, "the command also reads or writes it; name another output file")
+    if path.exists() and any(is_same_file(path, Path(other)) for other in inputs):
+        raise _refusal(path, "PoQI also reads it for this result; name another output file")
     if not is_updated:  # A report may replace the last one in a folder of inputs.
         return
     if kind is FileKind.TRACE and not path.stat().st_size:  # A node's empty file can be a lock.
         return
     if any(is_same_file(one, other) for one in path.resolve().parents for other in _NAMED.get()):
-        raise CommandError(
-            f"cannot write {path}: it is in a folder that the command reads, and is not {kind}; "
-            "name another output file"
-        )
+        reason = f"it is in a folder that the command reads, and is not {kind}"
+        raise _refusal(path, f"{reason}; name another output file")
+
+
+def _refusal(path: Path, reason: str, code: int = errno.EEXIST) -> OSError:
+    """Return the subclass of ``OSError`` for ``code``, such as ``FileExistsError``."""
+    return OSError(code, reason, str(path))
 
 
 def _read_kind(path: Path) -> FileKind:
@@ -89,21 +110,11 @@ def _read_kind(path: Path) -> FileKind:
         return kind_of(file)
 
 
-def _check_is_unprotected(path: Path) -> None:
-    """Raise ``PermissionError`` for a file that the user may not write, as ``cp`` would."""
-    if _is_stream(path) or not path.exists():
-        return
-    if not os.access(path, os.W_OK):
-        advice = "allow writing with chmod u+w, or name another file"
-        raise PermissionError(errno.EACCES, f"it is write-protected; {advice}", str(path))
-
-
-def _check_nothing_is_lost(path: Path, kind: FileKind, content: bytes | None) -> None:
+def _check_nothing_is_lost(path: Path, kind: FileKind, content: bytes | None, way_out: str) -> None:
     """Check that ``content``, which is of this ``kind``, may take the place of what ``path`` has.
 
     Raises:
-        CommandError: it may not.
-        OSError: the file cannot be read.
+        OSError: it may not, or the file cannot be read.
     """
     if not path.exists() or not path.stat().st_size:
         return
@@ -116,7 +127,39 @@ def _check_nothing_is_lost(path: Path, kind: FileKind, content: bytes | None) ->
         reason = f"it has {addition}, which would be lost"
     else:
         return
-    raise CommandError(f"cannot write {path}: {reason}; remove it, or name another file")
+    raise _refusal(path, f"{reason}; {way_out}, or name another file")
+
+
+def _check_file(
+    path: Path,
+    kind: FileKind,
+    content: bytes | None,
+    inputs: Collection[str],
+    *,
+    way_out: str,
+    overwrite: bool = False,
+) -> None:
+    """Check that a result may be written, for commands and ``save`` alike.
+
+    ``way_out`` says how the user gets rid of a file with which something would be lost.
+
+    Raises:
+        OSError: it may not.
+    """
+    if path.is_dir():
+        raise _refusal(path, "it is a folder; name a file", errno.EISDIR)
+    if not path.parent.is_dir():
+        raise _refusal(path, f"there is no folder {path.parent}", errno.ENOENT)
+    if _is_stream(path):
+        return
+    if not os.access(path.resolve().parent, os.W_OK):
+        raise _refusal(path, "you have no write permission for its folder", errno.EACCES)
+    _check_is_no_input(path, kind, inputs)
+    if path.exists() and not os.access(path, os.W_OK):  # As cp, although a rename would succeed.
+        advice = "allow writing with chmod u+w, or name another file"
+        raise _refusal(path, f"it is write-protected; {advice}", errno.EACCES)
+    if not overwrite:
+        _check_nothing_is_lost(path, kind, content, way_out)
 
 
 def check_writable(path: Path | None, kind: FileKind = _REPORTS) -> None:
@@ -134,18 +177,8 @@ def check_writable(path: Path | None, kind: FileKind = _REPORTS) -> None:
 def _check(path: Path | None, kind: FileKind, content: bytes | None) -> None:
     if path is None or path == STANDARD_STREAM:
         return
-    if path.is_dir():
-        raise CommandError(f"cannot write {path}: it is a folder; name a file")
-    if not path.parent.is_dir():
-        raise CommandError(f"cannot write {path}: there is no folder {path.parent}")
-    if _is_stream(path):
-        return
-    if not os.access(path.resolve().parent, os.W_OK):
-        raise CommandError(f"cannot write {path}: you have no write permission for its folder")
     try:
-        _check_is_no_input(path, kind)
-        _check_is_unprotected(path)
-        _check_nothing_is_lost(path, kind, content)
+        _check_file(path, kind, content, once_in_a_call(_inputs_of_call), way_out="remove it")
     except OSError as error:
         raise CommandError(f"cannot write {path}: {error.strerror}") from None
 
@@ -195,14 +228,20 @@ def write_result(path: Path, content: str | bytes) -> None:
         raise CommandError(f"cannot write {path}: {error.strerror or error}", Exit.FAILED) from None
 
 
-def save_result(path: Path, content: str | bytes) -> None:
-    """Write a result for a method ``save``, which is documented to overwrite any file.
+def save_result(
+    path: Path, content: str | bytes, inputs: Collection[str], *, overwrite: bool
+) -> None:
+    """Write the file of a result's method ``save``, unless a command would refuse to.
+
+    ``inputs`` were read for the result.  With ``overwrite``, any other file is replaced, and not
+    only PoQI's own of the same kind.
 
     Raises:
-        OSError: the file is write-protected, or cannot be written.  It is left unchanged.
+        OSError: the file is refused, or cannot be written.  It is left unchanged.
     """
-    _check_is_unprotected(path)
-    write_file(path, _finish(content)[0])
+    data, kind = _finish(content)
+    _check_file(path, kind, data, inputs, way_out="add overwrite=True", overwrite=overwrite)
+    write_file(path, data)
 
 
 def _finish(content: str | bytes) -> tuple[bytes, FileKind]:

@@ -2,6 +2,7 @@
 
 import os
 import signal
+import struct
 import subprocess
 import sys
 from contextlib import contextmanager
@@ -71,6 +72,31 @@ def test_a_replaced_file_keeps_its_mode_and_is_never_more_public(tmp_path, monke
         assert {path.stat().st_mode & 0o777, meanwhile.pop() & 0o777} == {mode}
         write_file(link, "a key", private=True)
         assert path.stat().st_mode & 0o777 == mode & 0o700
+
+
+def test_a_replaced_file_keeps_its_acl_whatever_the_default_of_its_folder(tmp_path: Path) -> None:
+    def with_reader(user: int) -> bytes:
+        entries = (1, 6, -1), (2, 4, user), (4, 0, -1), (16, 4, -1), (32, 0, -1)
+        return struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *one) for one in entries)
+
+    def access(path: Path) -> tuple[int, list[bytes]]:
+        return path.stat().st_mode, [os.getxattr(path, name) for name in os.listxattr(path)]
+
+    paths = plain, shared = tmp_path / "plain", tmp_path / "shared"
+    for path in paths:
+        write_file(path, "old")
+    plain.chmod(0o640)
+    try:
+        os.setxattr(shared, "system.posix_acl_access", with_reader(1234))
+    except AttributeError, OSError:
+        pytest.skip("this file system has no ACLs")
+    os.setxattr(tmp_path, "system.posix_acl_default", with_reader(4321))
+    for path in paths:
+        before = access(path)
+        write_file(path, "new")
+        assert access(path) == before
+    write_file(tmp_path / "new", "new")
+    assert with_reader(4321) in access(tmp_path / "new")[1]
 
 
 NOBODY = 65534

@@ -20,6 +20,7 @@ from poqi.evaluating.given_truth import Truth
 from poqi.evaluating.report import list_bundled_classes, vote_without_liars
 from poqi.evaluating.requests import CertifyRequest, RobustnessRequest, WitnessRequest
 from poqi.evaluating.source import AnswerOptions, build_source, list_names
+from poqi_common.output import KnowsInputs
 from poqi_common.public_calls import public_call
 from poqi_common.words import counted, joined, percent_at_least
 from poqi_ensembles.agreement.export import Results, save
@@ -41,7 +42,7 @@ class Figures(NamedTuple):
 
 
 @dataclass(frozen=True, eq=False, repr=False)
-class Certification:
+class Certification(KnowsInputs):
     """Result of :func:`poqi.certify`: the samples for which lying models can cause a wrong label.
 
     If edited rules have only an estimate, ``certified``, ``breakable``, ``certified_if_named`` and
@@ -111,14 +112,15 @@ class Certification:
     def _figures(self) -> Figures:
         return Figures._make(object.__getattribute__(self, name) for name in Figures._fields)
 
-    def save(self, path: str | Path) -> None:
+    def save(self, path: str | Path, *, overwrite: bool = False) -> None:
         """Write the report to an ``.html`` file.
 
         Raises:
             ValueError: the file has another extension.
+            FileExistsError: the file was read for this result, or needs ``overwrite``.
             OSError: the file cannot be written.
         """
-        save(Path(path), Results(report=self.report))
+        save(Path(path), Results(report=self.report), self._inputs, overwrite=overwrite)
 
     def report(self) -> Report:
         """Return the content of the report that :meth:`save` writes and a notebook shows."""

@@ -22,6 +22,7 @@ from poqi_checker.poqi_protocol.analyses.worst_case import RepairedProtocol
 from poqi_common.arguments import spell_either
 from poqi_common.core_edits import edited_rules
 from poqi_common.fitted_tables import fitted_table
+from poqi_common.output import KnowsInputs
 from poqi_common.parallel import in_processes
 from poqi_common.progress import StepProgress
 from poqi_common.resources import cores
@@ -69,7 +70,7 @@ class RobustnessRow(NamedTuple):
 
 
 @dataclass(frozen=True, repr=False)
-class Robustness:
+class Robustness(KnowsInputs):
     """Result of ``poqi robustness``: accuracy with up to two liars.  ``repr`` prints a table.
 
     Attributes:
@@ -131,14 +132,15 @@ class Robustness:
         match = self.vote and self.vote.label_match
         return join_paragraphs([fitted(match.describe()) if match else "", as_text(self)])
 
-    def save(self, path: str | Path) -> None:
+    def save(self, path: str | Path, *, overwrite: bool = False) -> None:
         """Write the report to an ``.html`` file.
 
         Raises:
             ValueError: the file has another extension.
+            FileExistsError: the file was read for this result, or needs ``overwrite``.
             OSError: the file cannot be written.
         """
-        save(Path(path), Results(report=self.report))
+        save(Path(path), Results(report=self.report), self._inputs, overwrite=overwrite)
 
     def report(self) -> Report:
         """Return the content of the report that :meth:`save` writes and a notebook shows."""

@@ -34,6 +34,7 @@ from poqi_checker.poqi_protocol.analyses.attacks import (
     play,
     within_the_sample,
 )
+from poqi_common.output import KnowsInputs, save_result
 from poqi_common.words import counted, joined
 from poqi_core import Config
 from poqi_core.messages.prediction import ABSTAINS, Label, Prediction, Softmax
@@ -62,7 +63,7 @@ _LETTERS = 26
 
 
 @dataclass(frozen=True, repr=False)
-class SampleWitness:
+class SampleWitness(KnowsInputs):
     """Result of :func:`poqi.witness`: a run of the protocol in which liars attack one sample.
 
     It is true only if the verdict is ``holds``.
@@ -96,14 +97,15 @@ class SampleWitness:
         """
         self._run().show()
 
-    def save(self, path: str | Path) -> None:
+    def save(self, path: str | Path, *, overwrite: bool = False) -> None:
         """Write the run to a file, as :meth:`poqi.Counterexample.save` does.
 
         Raises:
             ValueError: there is no run, or the extension is not supported.
+            FileExistsError: the file was read for this result, or needs ``overwrite``.
             OSError: the file cannot be written.
         """
-        self._run().save(path)
+        save_result(Path(path), self._run()._content(Path(path)), self._inputs, overwrite=overwrite)
 
     def _run(self) -> Counterexample:
         if self.trace is None:

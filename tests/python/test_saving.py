@@ -72,7 +72,7 @@ def test_names_of_models_and_tags_replace_no_column(tmp_path: Path) -> None:
     saved = dict(zip(*rows_in(path), strict=True))
     assert [saved[name] for name in names] == ["cat", "cat", "0", "False"]
     assert saved["agreed_label (model) (model)"] == "dog"
-    poqi.agree([np.array([{"sample"}])] * 4, samples=["a.wav"]).save(path)
+    poqi.agree([np.array([{"sample"}])] * 4, samples=["a.wav"]).save(path, overwrite=True)
     assert rows_in(path) == [["sample", "agreed_labels", "sample (tag)"], ["a.wav", "sample", "1"]]
     numbers = poqi.agree({"lowest": [9.0], "bob": [1.0], "eve": [1.0]}, kind="numbers")
     assert numbers.to_frame().iloc[0][["lowest", "lowest (model)"]].tolist() == [1, 9]
@@ -104,7 +104,7 @@ def test_a_failing_disk_leaves_the_earlier_file(
     for flush in ("fsync", "fdatasync"):
         monkeypatch.setattr(os, flush, fail, raising=False)
     with pytest.raises(OSError, match="no space left"):
-        poqi.agree(VOTES).save(tmp_path / name)
+        poqi.agree(VOTES).save(tmp_path / name, overwrite=True)
     assert [path.read_bytes() for path in tmp_path.iterdir()] == [b"earlier"]
 
 

@@ -7,7 +7,7 @@ import csv
 import io
 import json
 import re
-from collections.abc import Callable, Hashable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Hashable, Iterator, Mapping, Sequence
 from importlib.util import find_spec
 from pathlib import Path
 from typing import NamedTuple
@@ -88,15 +88,15 @@ class Results(NamedTuple):
         )
 
 
-def save(path: Path, results: Results) -> None:
-    """Write a result to a file, and replace any file of this name.
+def save(path: Path, results: Results, inputs: Collection[str], *, overwrite: bool) -> None:
+    """Write a result to a file, for its method ``save``; ``inputs`` were read for it.
 
     Raises:
         ValueError: the result cannot be written in the format that the ending names.
-        OSError: the file cannot be written.  An existing file stays unchanged.
+        OSError: the file is refused, or cannot be written.  An existing file stays unchanged.
     """
     warnings: list[str] = []
-    save_result(path, serialized(path, results, warnings))
+    save_result(path, serialized(path, results, warnings), inputs, overwrite=overwrite)
     for warning in warnings:
         warn(warning, stacklevel=3)
 

@@ -9,7 +9,7 @@ from warnings import warn
 
 from poqi_common.core_edits import describe_edits
 from poqi_common.errors import install_hint
-from poqi_common.output import save_result
+from poqi_common.output import KnowsInputs, save_result
 from poqi_common.terminal import fitted
 from poqi_common.words import counted, joined, percent
 from poqi_ensembles.agreement.export import TABLES, Results, format_of, serialized
@@ -35,7 +35,7 @@ _HOW_TO_INSTALL = {"pandas": install_hint("experiments"), "polars": "pip install
 
 
 @dataclass(frozen=True, eq=False, repr=False)
-class Experiment:
+class Experiment(KnowsInputs):
     """Result of :func:`poqi.experiment`.  It prints as a table, and a notebook shows the figure.
 
     Attributes:
@@ -99,8 +99,8 @@ class Experiment:
         """Return the figure as matplotlib's object, which you can change before you save it."""
         return draw(self.rows, self.samples)
 
-    def save(self, path: str | Path) -> None:
-        """Write the table or the figure to a file, overwriting any existing file.
+    def save(self, path: str | Path, *, overwrite: bool = False) -> None:
+        """Write the table or the figure to a file.
 
         The extension of ``path`` selects the content:
 
@@ -110,10 +110,12 @@ class Experiment:
 
         Raises:
             ValueError: the extension is not supported, or needs a package that is not installed.
+            FileExistsError: the file was read for this result, or needs ``overwrite``.
             OSError: the file cannot be written.
         """
         warnings: list[str] = []
-        save_result(Path(path), file_content(self, Path(path), warnings))
+        content = file_content(self, Path(path), warnings)
+        save_result(Path(path), content, self._inputs, overwrite=overwrite)
         for warning in warnings:
             warn(warning, stacklevel=2)
 

@@ -19,6 +19,7 @@ from zipfile import ZipFile
 
 import numpy as np
 
+from poqi_common.output import protect
 from poqi_common.utf8 import START, UTF_8, check_start
 from poqi_common.words import counted, inflected
 from poqi_ensembles.formats.cells import (
@@ -469,6 +470,7 @@ def lines_in(path: Path, encoding: str | None = None) -> list[str]:
     Raises:
         DataError: the file is missing, or in another encoding.
     """
+    protect(path)
     with (
         naming_errors(path, "file with a name in each line"),
         path.open("rb") as file,

@@ -8,6 +8,8 @@ from collections.abc import Callable, Iterator, Mapping
 from contextlib import suppress
 from pathlib import Path
 
+from poqi_common.output import protect
+from poqi_common.result_files import is_result
 from poqi_ensembles.formats.arrow import SOURCES, read_arrow
 from poqi_ensembles.formats.cells import as_text
 from poqi_ensembles.formats.csv import COMPRESSED, decoded, read_text
@@ -55,7 +57,10 @@ def read_tables(
         what = f"{ending} files are" if ending else "a file without an extension is"
         raise DataError(f"{path}: {what} not supported; save it as .csv, .parquet or .npy")
     with naming_lack_of_memory(path):
-        return [*_READERS[ending](path, options, progress)]
+        tables = [*_READERS[ending](path, options, progress)]
+    if not is_result(path):  # The last result is often opened only to be left out.
+        protect(path)
+    return tables
 
 
 def _numpy(path: Path, options: TableOptions, _: FileProgress) -> Iterator[Table]:

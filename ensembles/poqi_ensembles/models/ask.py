@@ -14,7 +14,9 @@ from pathlib import Path
 from typing import NamedTuple
 from warnings import warn
 
+from poqi_common.output import protect
 from poqi_common.progress import TaskProgress
+from poqi_common.public_calls import public_call
 from poqi_common.words import listed, without_passwords
 from poqi_ensembles.formats.coded import text_of
 from poqi_ensembles.kinds.classes.numbering import GivenClasses, class_names
@@ -85,6 +87,7 @@ class Announcement(NamedTuple):
     has_estimator: Callable[[], bool] = lambda: False
 
 
+@public_call()
 def ask(
     models: GivenModels,
     inputs: GivenInputs,
@@ -162,7 +165,7 @@ def ask(
 
     def tell(news: Announcement | ModelProgress) -> None:
         for warning in news.warnings:
-            warn(warning, stacklevel=4)
+            warn(warning, stacklevel=5)
 
     return ask_in_turn(models, read, job, tell)
 
@@ -237,6 +240,7 @@ def ask_in_turn(
         arrays = {name: with_truth(own, truth) for name, own in arrays.items()}
     files = {name: job.cache / f"{name}.npz" for name in done}
     record_order([*files.values()])
+    protect(*files.values())
     return AskedModels(
         files,
         {name: own.unanswered for name, own in done.items()},

@@ -16,6 +16,7 @@ from pathlib import Path
 from typing import NamedTuple, TypedDict
 
 from poqi_common.arguments import spell_either
+from poqi_common.output import protect
 from poqi_common.toml import toml_lines
 from poqi_common.utf8 import UTF_8, decode_utf8
 from poqi_ensembles.formats.coded import without_zero_decimals
@@ -203,7 +204,7 @@ def schemas_of(given: GivenSchema, where: str = "the schema") -> tuple[Schema, .
         DataError: the file is missing or damaged, a key is unknown, or a value is invalid.
     """
     if isinstance(given, str | PathLike):
-        path = Path(given)
+        protect(path := Path(given))
         with naming_errors(path, "schema in TOML or JSON"):
             text = decode_utf8(path.read_bytes())
             try:

@@ -189,7 +189,8 @@ def test_a_saved_vote_of_other_models_or_tags_is_replaced_unless_it_has_notes(tm
             classes = random.sample("abcdefg", 2)
             models = random.sample(["ann", "bob", "eve", "joe", "kim", "liz"], 4)
             said = {one: [*classes, *random.choices(classes, k=4)] for one in models}
-            poqi.agree({one: [*map(answer, own)] for one, own in said.items()}).save(path)
+            vote = poqi.agree({one: [*map(answer, own)] for one, own in said.items()})
+            vote.save(path, overwrite=True)
             tables.append(path.read_bytes())
         assert all(is_replaced(path, old, tables[0]) for old in tables)
         frame = pd.read_csv(path)

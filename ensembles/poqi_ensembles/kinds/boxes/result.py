@@ -10,6 +10,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_common.fitted_tables import fitted_table
+from poqi_common.output import KnowsInputs
 from poqi_common.words import counted, inflected
 from poqi_ensembles.agreement.export import Results, save
 from poqi_ensembles.agreement.result import Agreement
@@ -31,7 +32,7 @@ type Detections = dict[str, NDArray[np.float64] | list[Hashable] | list[int] | l
 
 
 @dataclass(frozen=True, eq=False, repr=False)
-class AgreedBoxes:
+class AgreedBoxes(KnowsInputs):
     """Boxes on which models agree.  ``repr`` prints the first ten.
 
     Attributes:
@@ -67,14 +68,15 @@ class AgreedBoxes:
             for picture in self.answers
         ]
 
-    def save(self, path: str | Path) -> None:
+    def save(self, path: str | Path, *, overwrite: bool = False) -> None:
         """Write the report to an ``.html`` file; each group of overlapping boxes is an object.
 
         Raises:
             ValueError: the file has another extension.
+            FileExistsError: the file was read for this result, or needs ``overwrite``.
             OSError: the file cannot be written.
         """
-        save(Path(path), Results(report=self.report))
+        save(Path(path), Results(report=self.report), self._inputs, overwrite=overwrite)
 
     def report(self) -> Report:
         """Return the content of the report that :meth:`save` writes and a notebook shows."""

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import numpy as np
 
+from poqi_common.output import protect
 from poqi_common.utf8 import decode_utf8
 from poqi_ensembles.kinds.boxes.detections import Detected
 from poqi_ensembles.kinds.boxes.tables import from_corners
@@ -37,6 +38,7 @@ class TrueBoxes:
                 "leave out --labels"
             ) from None
         self._path = path
+        protect(path)
         with naming_errors(path, "file of COCO annotations"), redirect_stdout(io.StringIO()):
             self._coco = COCO()
             text = decode_utf8(path.read_bytes())

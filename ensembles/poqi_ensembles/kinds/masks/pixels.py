@@ -16,6 +16,7 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.output import protect
 from poqi_common.result_files import is_result
 from poqi_common.words import counted, inflected
 from poqi_core.messages.message_limits import LARGEST_LABEL
@@ -353,6 +354,7 @@ def _pixels_of(path: Path) -> AnyArray:
         from PIL import Image, ImageSequence
     except ModuleNotFoundError:
         raise DataError(f"to read {path}, install Pillow: pip install pillow") from None
+    protect(path)
     try:
         with naming_lack_of_memory(path), Image.open(path) as image:
             pages = np.stack([np.asarray(page) for page in ImageSequence.Iterator(image)])

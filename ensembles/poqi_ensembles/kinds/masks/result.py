@@ -7,6 +7,7 @@ from pathlib import Path
 import numpy as np
 from numpy.typing import NDArray
 
+from poqi_common.output import KnowsInputs
 from poqi_ensembles.agreement.export import Results, arrays_of, save
 from poqi_ensembles.agreement.result import Agreement
 from poqi_ensembles.findings.answer_array import AgreedAnswers
@@ -18,7 +19,7 @@ from poqi_runner.arrays import AnyArray
 
 
 @dataclass(frozen=True, eq=False, repr=False)
-class AgreedMasks:
+class AgreedMasks(KnowsInputs):
     """Masks on which models agree, for images that differ in size.
 
     Attributes:
@@ -46,16 +47,22 @@ class AgreedMasks:
         """For each image, the number of models that gave each pixel its agreed class."""
         return (*split_pixels(self.vote.support, self.shapes),)
 
-    def save(self, path: str | Path) -> None:
+    def save(self, path: str | Path, *, overwrite: bool = False) -> None:
         """Write an ``.npz`` file with arrays such as ``NAME/labels`` and ``NAME/support``.
 
         A file that ends in ``.html`` gets the report.
 
         Raises:
             ValueError: the file has an unsupported extension.
+            FileExistsError: the file was read for this result, or needs ``overwrite``.
             OSError: the file cannot be written.
         """
-        save(Path(path), Results(arrays=self.arrays, report=self.report))
+        save(
+            Path(path),
+            Results(arrays=self.arrays, report=self.report),
+            self._inputs,
+            overwrite=overwrite,
+        )
 
     def arrays(self) -> dict[str, AnyArray]:
         """Return the arrays that :meth:`save` writes, by name."""

@@ -10,6 +10,7 @@ from numpy.typing import NDArray
 
 from poqi_common.file_kinds import AGREED_NUMBERS
 from poqi_common.fitted_tables import table_of_first_models
+from poqi_common.output import KnowsInputs
 from poqi_common.words import counted, inflected
 from poqi_ensembles.agreement.export import PAGES, Columns, Results, keys_beside, save
 from poqi_ensembles.agreement.vote import describe_edited_vote
@@ -29,7 +30,7 @@ NO_PAGE = "numbers have no report page; save them as a table, such as agreed.csv
 
 
 @dataclass(frozen=True, eq=False, repr=False)
-class AgreedNumbers:
+class AgreedNumbers(KnowsInputs):
     """Agreed numbers: the result of :func:`poqi.agree` with ``kind="numbers"``.
 
     ``repr`` prints the first ten numbers, each with the range of the honest models' median.  That
@@ -92,20 +93,22 @@ class AgreedNumbers:
         """
         return make_frame(package, self.samples, self._columns())
 
-    def save(self, path: str | Path) -> None:
-        """Write the table of :meth:`to_frame` and the key columns, overwriting any existing file.
+    def save(self, path: str | Path, *, overwrite: bool = False) -> None:
+        """Write the table of :meth:`to_frame` and the key columns.
 
         Args:
             path: the file, whose name ends in ``.csv``, ``.tsv``, ``.json``, ``.jsonl`` or
                 ``.parquet``.  Numbers have no report page.
+            overwrite: True to replace also a file that is not PoQI's own result of this kind.
 
         Raises:
             ValueError: the extension is not supported, or each answer consists of several numbers.
+            FileExistsError: the file was read for this result, or needs ``overwrite``.
             OSError: the file cannot be written.
         """
         if Path(path).suffix.lower() in PAGES:
             raise ValueError(f"cannot write {path}: {NO_PAGE}")
-        save(Path(path), self.results())
+        save(Path(path), self.results(), self._inputs, overwrite=overwrite)
 
     def results(self, *, with_models: bool = True) -> Results:
         """Return the table to write, with or without the answers of the models."""

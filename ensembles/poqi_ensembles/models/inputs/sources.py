@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, cast
 
 import numpy as np
 
+from poqi_common.output import protect
 from poqi_ensembles.formats.registry import READ, ending_of
 from poqi_ensembles.formats.table import TableOptions
 from poqi_ensembles.models.data_sets.collation import (
@@ -88,7 +89,10 @@ def _at(path: Path, columns: InputColumns, dialect: TableOptions) -> InputSet:
     if not path.exists():
         raise DataError(f"there is no folder {path}, nor a file of that name")
     if path.is_dir():
-        return inputs_in_folder(path)
+        found = inputs_in_folder(path)
+        protect(*(cell for cell in found.cells if isinstance(cell, Path)))
+        return found
+    protect(path)
     if ending in ENDINGS:
         return InputSet([path], [path.name], meaning="images")
     if ending == ".npz":
