@@ -19,10 +19,13 @@ from poqi.certifying.certification import (
 )
 from poqi.certifying.harm import Flags, Harm, Liars
 from poqi.certifying.whole_run import AttackedSequence, WholeRun
+from poqi.certifying.work_limits import check_proof
 from poqi.evaluating.inputs import load_labelled_answers
 from poqi.evaluating.requests import CertifyRequest
 from poqi.evaluating.voters import Voters
 from poqi_checker.instance import QuestionError
+from poqi_checker.poqi_protocol.conformance.check import MOST_NODES
+from poqi_checker.poqi_protocol.conformance.shipped import is_edited
 from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
 from poqi_common.progress import StepProgress, TaskProgress
@@ -185,6 +188,10 @@ def certify_profile(scenario: AttackScenario, profile: str, attacks: Attacks = "
     """
     readings = profile_named(profile)
     config = Config(scenario.outputs.nodes, scenario.faults, readings)
+    if scenario.is_limited and is_edited(config):
+        if config.nodes > MOST_NODES:  # No work would give more than an estimate.
+            raise QuestionError(why_estimated(scenario, readings))
+        check_proof(config.nodes)
     if config.uses_evidence:
         figures = measure_harm(scenario, certify_protocol(scenario, readings, scenario.placements))
         reason = why_estimated(scenario, readings)

@@ -19,12 +19,14 @@ from poqi.certifying.harm import (
     harm_of_average,
     number_of,
 )
+from poqi.certifying.work_limits import check_search
 from poqi_checker.instance import Pattern, QuestionError
 from poqi_checker.poqi_protocol.analyses.worst_case import (
     PublishedProtocol,
     RepairedProtocol,
     WorstCase,
     by_frequency,
+    canonical_rotation,
 )
 from poqi_checker.poqi_protocol.conformance.check import gap_in_certificate
 from poqi_checker.poqi_protocol.conformance.explanation import sizes_of_certificate
@@ -92,12 +94,14 @@ class AttackScenario:
     Attributes:
         faults: f, the number of lying models that the protocol tolerates.
         liars: the lying models, or their number.
+        is_limited: True to refuse a certificate beyond the :mod:`.work_limits`.
     """
 
     outputs: LabelledScores
     faults: int
     liars: Liars
     workers: int
+    is_limited: bool = False
 
     @cached_property
     def placements(self) -> Sequence[Placement]:
@@ -249,13 +253,18 @@ def certify_published(
     """
     outputs = scenario.outputs
     _check_size(outputs.nodes, placements)
+    first_with: dict[Pattern, int] = {}
+    for sample, row in enumerate(scenario.worst_labels.T.tolist()):
+        first_with.setdefault(by_frequency((*row,))[0], sample)
+    if scenario.is_limited:  # Even to prepare the search takes seconds.
+        patterns = {with_liars(row, liars) for row in first_with for liars in placements}
+        different = len({canonical_rotation(pattern)[0] for pattern in patterns})
+        if different <= MOST_PATTERNS:  # Of more, no command gives a certificate either.
+            check_search(different, outputs.nodes - number_of(scenario.liars))
     protocol = PublishedProtocol(outputs.nodes, scenario.faults, readings)
     alone = _searched(scenario, protocol, scenario.worst_labels, placements)
     keeps_in_step = cache(protocol.keeps_in_step)
     canonical = cache(protocol.canonical)
-    first_with: dict[Pattern, int] = {}
-    for sample, row in enumerate(scenario.worst_labels.T.tolist()):
-        first_with.setdefault(by_frequency((*row,))[0], sample)
 
     @cache
     def in_step(liars: Liars) -> int:

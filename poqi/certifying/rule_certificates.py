@@ -15,6 +15,7 @@ import numpy as np
 from poqi.certifying.certificates import Certified, certify_profile, measure_harm
 from poqi.certifying.certification import AttackScenario
 from poqi.certifying.harm import Flags, Harm, Liars, Placement, number_of
+from poqi.certifying.work_limits import check_enumeration
 from poqi.evaluating.named_functions import parse_function
 from poqi_checker.instance import QuestionError
 from poqi_common.terminal import printable
@@ -114,6 +115,8 @@ def certify_rule(
 
     try:
         enumeration = Enumeration(decide, outputs, number_of(scenario.liars), late, placements)
+        if scenario.is_limited:
+            check_enumeration(enumeration.work)
         is_right = decide(outputs.classes_at(outputs.votes)) == outputs.classes_at(outputs.truth)
         figures = measure_harm(scenario, compute_harm, is_right)
     except NoCertificateError as error:

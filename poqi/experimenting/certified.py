@@ -13,6 +13,8 @@ from poqi.certifying.certificates import certify_profile
 from poqi.certifying.certification import PROFILES_TO_CERTIFY, AttackScenario, certify_aggregations
 from poqi.certifying.harm import Flags
 from poqi.certifying.rule_certificates import certify_rule
+from poqi.certifying.work_limits import TooMuchWorkError
+from poqi.experimenting.certify_commands import CertifyCommands
 from poqi_checker.instance import QuestionError
 from poqi_common.words import counted, joined
 from poqi_core import ConfigError
@@ -25,6 +27,7 @@ from poqi_ensembles.experiments.methods import (
     Ensemble,
     InsideMethod,
     ProtocolMethod,
+    find_protocol,
 )
 from poqi_ensembles.experiments.rows import CertifiedShares
 from poqi_ensembles.experiments.schedule import Runs
@@ -50,16 +53,23 @@ class _Certificate(NamedTuple):
 
 
 def certify_design(
-    ensemble: Ensemble, design: Design, workers: int, warn: Callable[[str], object], runs: Runs
+    ensemble: Ensemble,
+    design: Design,
+    workers: int,
+    warn: Callable[[str], object],
+    runs: Runs,
+    commands: CertifyCommands,
 ) -> CertifiedColumn:
     """Certify each method that can be, for each choice of liars.
 
-    That can take long, so Ctrl-C ends only this, with a warning, and the accuracies stay.
+    One that exceeds the :mod:`.work_limits` is left out, and a note has its command.  Ctrl-C ends
+    only this part of an experiment, with a warning, and the accuracies stay.
     """
     shares = {}
     reasons = {}
     limits = {}
-    notes: dict[tuple[str, str], list[str]] = {}
+    notes: dict[tuple[str, str], list[int]] = {}
+    left_out: dict[tuple[str, str], list[tuple[int, str]]] = {}
     try:
         for liars, method in product(design.placements, design.methods):
             if isinstance(method, ProtocolMethod) and len(liars) > ensemble.faults:
@@ -67,14 +77,23 @@ def certify_design(
             if _is_edit_of_the_paper(method):
                 limits[method.title] = f"{method.title}: edits of the paper get no certificate."
                 continue
-            scenario = AttackScenario(ensemble.outputs, ensemble.faults, liars, workers)
+            scenario = AttackScenario(
+                ensemble.outputs, ensemble.faults, liars, workers, is_limited=True
+            )
             try:
                 certificate = _certify(ensemble, scenario, method)
                 if certificate is not None and isinstance(method, InsideMethod):
                     _check_against_runs(certificate.stays_right, design, runs, method.title, liars)
+            except TooMuchWorkError as error:
+                protocol = find_protocol(method)
+                command = commands.spell(
+                    scenario, method, str(protocol and _find_profile(protocol))
+                )
+                left_out.setdefault((method.title, str(error)), []).append((len(liars), command))
+                continue
             except (QuestionError, ConfigError) as error:
                 if isinstance(method, InsideMethod):
-                    notes.setdefault((method.title, str(error)), []).append(str(len(liars)))
+                    notes.setdefault((method.title, str(error)), []).append(len(liars))
                 else:
                     reasons[method.title] = str(error)
                 continue
@@ -89,6 +108,7 @@ def certify_design(
     for title, reason in reasons.items():
         warn(f"{title} is not certified: {reason}")
     refusals = [_explain(*key, numbers) for key, numbers in notes.items()]
+    refusals += [_explain_limit(*key, ensemble, own) for key, own in left_out.items()]
     return CertifiedColumn(shares, [*_state_premises(design, shares), *refusals, *limits.values()])
 
 
@@ -109,11 +129,26 @@ def _state_premises(design: Design, shares: CertifiedShares) -> Iterator[str]:
         )
 
 
-def _explain(title: str, reason: str, numbers_of_liars: Sequence[str]) -> str:
-    *others, last = dict.fromkeys(numbers_of_liars)
-    liars = f"{', '.join(others)} or " if others else ""
-    liars += counted(int(last), "liar")
-    return f"{title} has no certificate for {liars}: {reason}."
+def _explain(title: str, reason: str, numbers_of_liars: Sequence[int]) -> str:
+    return f"{title} has no certificate for {_count_liars(numbers_of_liars)}: {reason}."
+
+
+def _explain_limit(
+    title: str, reason: str, ensemble: Ensemble, left_out: Sequence[tuple[int, str]]
+) -> str:
+    """Return a note with a command for each choice of liars that is ``left_out``."""
+    numbers, commands = zip(*left_out, strict=True)
+    note = (
+        f"{title}: the certificate for {_count_liars(numbers)} among "
+        f"{counted(ensemble.outputs.nodes, 'model')} is left out, as {reason}. To compute it, "
+        "which can take long:"
+    )
+    return "\n  ".join([note, *commands])
+
+
+def _count_liars(numbers: Sequence[int]) -> str:
+    *others, last = dict.fromkeys(numbers)
+    return f"{', '.join(map(str, others))} or " * bool(others) + counted(last, "liar")
 
 
 def _explain_stall(title: str, liars: Sequence[str], reach: int) -> str:

@@ -21,6 +21,7 @@ from poqi.comparing.unchanged_rules import (
     extract_unchanged_core,
     name_unchanged_rules,
 )
+from poqi.experimenting.certify_commands import CertifyCommands
 from poqi.experimenting.running import CoreResults, check_protocol, run_methods
 from poqi.experimenting.same_state import GeneratorStates, Probe, compare_probes, probe_user_code
 from poqi_common.arguments import spell_argument
@@ -67,6 +68,7 @@ class _Job(NamedTuple):
     generators: GeneratorStates
     store: Path | None
     workers: int
+    commands: CertifyCommands
     is_in_command: bool
     origin: str
     is_as_users: bool
@@ -79,6 +81,7 @@ def run_on_unchanged_rules(
     store: Path | None,
     workers: int,
     warn: Callable[[str], object],
+    commands: CertifyCommands,
     *,
     named: str | None,
     scratch: Path,
@@ -96,7 +99,7 @@ def run_on_unchanged_rules(
         # The copy comes first, so that the code is probed in the same state in both processes.
         state = _pickle_user_code(design), probe_user_code(ensemble, design), GeneratorStates.read()
         about_core = origin, have_same_rules(core, CORE), bool(edited_rules())
-        job = _Job(ensemble, *state, store, workers, IN_COMMAND.get(), *about_core)
+        job = _Job(ensemble, *state, store, workers, commands, IN_COMMAND.get(), *about_core)
         with writing(scratch / "job"), (scratch / "job").open("wb") as stream:
             pickle.dump(partial(_serve, job), stream)
         outcome = _call_worker(folder, scratch / "job", scratch / "outcome")
@@ -111,6 +114,8 @@ def run_on_unchanged_rules(
     for warning in warnings:
         warn(warning)
     notes = [f"unchanged: the rules of {origin}.", *results.certified.notes]
+    if any("\n" in note for note in notes):
+        notes[0] += " A command for one of their certificates must run on these rules."
     return results._replace(certified=results.certified._replace(notes=notes))
 
 
@@ -203,7 +208,8 @@ def _serve(job: _Job) -> tuple[CoreResults, list[str]] | Exception:
         probes = probe_user_code(job.ensemble, design)
         is_same_core = job.is_as_users and not job.has_users_edits
         warnings += compare_probes(job.probes, probes, is_same_core=is_same_core)
-        return run_methods(job.ensemble, design, job.store, job.workers, warnings.append), warnings
+        settings = job.store, job.workers, warnings.append, job.commands
+        return run_methods(job.ensemble, design, *settings), warnings
     except (DataError, CommandError, MemoryError, OSError, BrokenExecutor) as error:
         return error
     except Exception as error:

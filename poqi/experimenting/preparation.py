@@ -7,6 +7,7 @@ from itertools import filterfalse
 from poqi.evaluating.inputs import load_labelled_answers
 from poqi.evaluating.voters import Voters
 from poqi.evaluating.votes import warnings_about_long_simulation, warnings_about_missing_votes
+from poqi.experimenting.certify_commands import CertifyCommands, prepare_commands
 from poqi.experimenting.other_core import run_on_unchanged_rules
 from poqi.experimenting.request import ExperimentRequest
 from poqi.experimenting.running import CoreResults, check_protocol, run_methods
@@ -69,7 +70,9 @@ def conduct_experiment(
         warn(warning)
     workers = request.workers or cores()
     first_labels = decide_without_liars(ensemble, design)
-    result = sum_up(ensemble, design, _run_on_each_core(request, ensemble, design, workers, warn))
+    commands = prepare_commands(request, design, source_options, outputs.names)
+    parts = _run_on_each_core(request, ensemble, design, workers, warn, commands)
+    result = sum_up(ensemble, design, parts)
     for warning in warn_of_memory(first_labels, decide_without_liars(ensemble, design)):
         warn(warning)
     advice = advise_on_liars(request, design, ensemble, source_options)
@@ -103,14 +106,15 @@ def _run_on_each_core(
     design: Design,
     workers: int,
     warn: Callable[[str], object],
+    commands: CertifyCommands,
 ) -> list[CoreResults]:
+    settings = request.store, workers, warn, commands
     if not any(map(is_unchanged, design.methods)):
-        return [run_methods(ensemble, design, request.store, workers, warn)]
+        return [run_methods(ensemble, design, *settings)]
     with temporary_folder() as scratch:
         design = draw_lies(ensemble, design, scratch)
         yours = design._replace(methods=[*filterfalse(is_unchanged, design.methods)])
         others = design._replace(methods=[*filter(is_unchanged, design.methods)])
-        settings = request.store, workers, warn
         # These go first, so that a wrong commit or folder shows at once.
         unchanged = run_on_unchanged_rules(
             ensemble, others, *settings, named=request.unchanged, scratch=scratch

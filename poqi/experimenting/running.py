@@ -5,6 +5,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from poqi.experimenting.certified import CertifiedColumn, certify_design
+from poqi.experimenting.certify_commands import CertifyCommands
 from poqi_checker.poqi_protocol.results.cache import running_code
 from poqi_common.arguments import spell_argument
 from poqi_common.core_edits import EDITED, name_with_edits
@@ -53,6 +54,7 @@ def run_methods(
     folder: Path | None,
     workers: int,
     warn: Callable[[str], object],
+    commands: CertifyCommands,
 ) -> CoreResults:
     """Make the runs that ``folder`` lacks, or the user's cache folder, and then the certificates.
 
@@ -62,7 +64,7 @@ def run_methods(
     rules = {method.title: _name_rules(method) for method in design.methods}
     design = mark_edited(design, rules)
     runs = run_all(ensemble, design, open_store(ensemble, folder), workers)
-    return CoreResults(rules, runs, certify_design(ensemble, design, workers, warn, runs))
+    return CoreResults(rules, runs, certify_design(ensemble, design, workers, warn, runs, commands))
 
 
 def mark_edited(design: Design, rules: Mapping[str, str]) -> Design:

@@ -66,7 +66,7 @@ def advise_on_liars(
     in_files = [(profile, rule) for profile, rule in dict.fromkeys(rules) if rule]
     # The table of a rule has its profile and the baselines too.
     endings = [_spell_profile(one) for one in profiles if one not in dict(in_files)]
-    endings += [[*_spell_profile(one), *_spell_option("--rule", rule)] for one, rule in in_files]
+    endings += [[*_spell_profile(one), *spell_option("--rule", rule)] for one, rule in in_files]
     words = ["poqi", "certify", "-f", str(faults), *source]
     if request.workers is not None:
         words += ["--workers", str(request.workers)]
@@ -123,15 +123,16 @@ def spell_given_source(source: AnswerSource) -> list[str] | None:
         if isinstance(value, tuple):
             if any("," in str(item) for item in value):
                 return None
-            words += _spell_option(spell_flag(name), ",".join(map(str, value)))
+            words += spell_option(spell_flag(name), ",".join(map(str, value)))
         elif name == "header" and source.header == NO_HEADER:
             words += ["--header", "none"]
         elif value is not None:
-            words += _spell_option(spell_flag(name), str(value))
+            words += spell_option(spell_flag(name), str(value))
     return words
 
 
-def _spell_option(flag: str, value: str) -> list[str]:
+def spell_option(flag: str, value: str) -> list[str]:
+    """Return the words for an option with one value."""
     return [f"{flag}={value}"] if value.startswith("-") else [flag, value]
 
 

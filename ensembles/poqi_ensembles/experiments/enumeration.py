@@ -78,7 +78,11 @@ def count_late_votes(config: Config) -> int:
 
 
 class Enumeration:
-    """The cases of a rule on one table, for a number of liars and of late votes."""
+    """The cases of a rule on one table, for a number of liars and of late votes.
+
+    Attributes:
+        work: cases x different samples x models x classes.
+    """
 
     def __init__(
         self,
@@ -105,11 +109,11 @@ class Enumeration:
         self._truth = outputs.classes_at(outputs.truth)
         self._distinct, self._column_of_sample = _merge_equal(np.vstack([self._votes, self._truth]))
         decide(self._votes)
-        self._check_size(liars, placements)
+        self.work = self._count_work(liars, placements)
         with _failing_softly():
             check_premises(decide, self._votes)
 
-    def _check_size(self, liars: int, placements: int) -> None:
+    def _count_work(self, liars: int, placements: int) -> int:
         models = len(self._votes)
         choices_of_late = sum(comb(models - liars, size) for size in range(self._late + 1))
         cases = placements * (self._classes + 1) ** liars * choices_of_late
@@ -125,6 +129,7 @@ class Enumeration:
                 f"different samples are tried, not {self._distinct.shape[1]:,}; take fewer "
                 "samples or liars"
             )
+        return cases * int(self._distinct.shape[1]) * models * self._classes
 
     def search(self, liars: tuple[int, ...]) -> RuleHarm:
         """Try every case with these liars on every sample.
