@@ -30,6 +30,7 @@ CLAIMS = {
         PAGE,
         re.M,
     )
+    if "--outputs svhn" not in command  # These outputs may not be shipped; see test_pages.py.
 }
 
 EVIDENCE = {

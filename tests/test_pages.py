@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import fields
 from pathlib import Path
 
+import numpy as np
 import pytest
 
 import poqi_traces
@@ -324,6 +325,36 @@ def test_the_page_of_tables_has_the_figures_of_every_attack(tmp_path: Path, caps
         last = "**Cifar-10: samples in %"
         page, written = (re.sub(r"\d+\.\d+", "", text.split(last)[0]) for text in (page, written))
     assert written == page, "regenerate them: python docs/attack_tables.py"
+
+
+@pytest.mark.slow  # Runs experiments.
+def test_the_tables_for_svhn_have_the_papers_liars_and_the_figures_of_the_claim(
+    tmp_path: Path, monkeypatch, capsys
+) -> None:
+    """The real outputs may not be shipped, so made-up ones check all but our own figures."""
+    pages = {
+        name: (ROOT / "docs" / "results" / f"{name}.md").read_text(encoding="utf-8")
+        for name in ("tables", "experiments", "claims")
+    }
+    monkeypatch.chdir(tmp_path)
+    Path("svhn").mkdir()
+    random, labels = np.random.default_rng(0), np.arange(20) % 10
+    np.savetxt("svhn/labels.txt", labels, fmt="%d")
+    for name in re.findall(r"^take \w+ (\w+)$", pages["experiments"], re.M):
+        scores = np.exp(random.normal(size=(20, 10)) + 4 * np.eye(10)[labels])
+        np.save(f"svhn/{name}.npy", scores / scores.sum(axis=1, keepdims=True))
+    command = "paper tables --outputs svhn --data-set svhn"
+    assert main([*command.split(), "--seeds", "1", "--workers", "1"]) == 0
+
+    def layout(tables: str) -> list[list[str]]:
+        rows = [row for row in tables.splitlines() if row.startswith(("| ", "**"))]
+        return [(re.sub(r"\d+\.\d+", "x", row) if "here" in row else row).split() for row in rows]
+
+    shown = pages["tables"].split("## SVHN")[1].split("\n## ")[0]
+    assert layout(shown) == layout(capsys.readouterr().out)
+    ours = dict(re.findall(r"^\| (PoQI|Majority Voting) +\| here +\| ([\d.]+) \|$", shown, re.M))
+    (claim,) = (row for row in pages["claims"].splitlines() if command in row)
+    assert re.findall(r"\d+\.\d+", claim) == [ours["PoQI"], ours["Majority Voting"]]
 
 
 PAGES = sorted(
