@@ -1,5 +1,8 @@
 """Where the cache cannot see what a function has loaded, the function runs again."""
 
+import json
+import os
+import random
 import sys
 from pathlib import Path
 
@@ -78,6 +81,68 @@ def test_a_checkpoint_that_appears_is_noticed(
     assert (ask(), ask()) == (("old", 30), ("old", 0))
     Path(file).touch()
     assert (ask(), ask()) == (("new", 30), ("new", 0))
+
+
+NEWEST = [
+    "max(glob.glob('runs/*.w'), key=os.path.getmtime)",
+    "sorted(Path('runs').rglob('*.w'), key=lambda path: path.stat().st_mtime)[-1]",
+    "max(os.scandir('runs'), key=lambda entry: entry.stat().st_mtime)",
+    "heapq.nlargest(1, ['runs/' + name + '.w' for name in 'abc'], key=os.path.getmtime)[0]",
+    "max(['runs/' + name + '.w' for name in 'abc'], key=lambda file: os.lstat(file).st_mtime)",
+]
+
+
+@pytest.mark.slow  # Runs models.
+@pytest.mark.parametrize("newest", NEWEST)
+def test_a_module_that_loads_the_newest_file_has_the_answers_of_that(newest: str) -> None:
+    source = f"import glob, heapq, os\nfrom pathlib import Path\nSAID = Path({newest}).read_text()"
+    Path("mine.py").write_text(source + MODEL.format(answer="SAID"))
+    Path("runs").mkdir()
+    Path("poqi-outputs").mkdir()
+    draw = random.Random(0)
+    for step, name in enumerate([*"abc", *draw.sample("ab", 2), "c"]):
+        file = Path(f"runs/{name}.w")
+        if step != 4:  # There, only the time changes.
+            file.write_text(f"step{step}")
+        os.utime(file, (step, step))
+        if step >= 2:
+            assert (ask(), ask()) == ((file.read_text(), 30), (file.read_text(), 0))
+
+
+@pytest.mark.slow  # Runs models.
+@pytest.mark.parametrize("found", ["glob.glob('**/*.w', recursive=True)", "Path().glob('*.w')"])
+def test_of_a_pattern_only_the_matches_count(found: str) -> None:
+    source = f"import glob\nfrom pathlib import Path\nFOUND = len([*{found}])"
+    Path("mine.py").write_text(source + MODEL.format(answer="text"))
+    Path("poqi-outputs").mkdir()
+    for file in "a.w", "notes.txt":
+        Path(file).touch()
+    ask(), ask()
+    for file, calls in ("notes.txt", 0), ("a.w", 30):
+        Path(file).write_text("more")
+        assert ask()[1] == calls
+
+
+@pytest.mark.slow  # Runs models.
+def test_a_file_that_appears_for_a_pattern_is_noticed() -> None:
+    source = "import glob\nFOUND = glob.glob('runs/*/best')"
+    Path("mine.py").write_text(source + MODEL.format(answer="'new' if FOUND else 'old'"))
+    Path("runs/7").mkdir(parents=True)
+    assert (ask(), ask()) == (("old", 30), ("old", 0))
+    Path("runs/7/best").touch()
+    assert ask() == ("new", 30)
+
+
+@pytest.mark.slow  # Runs models.
+@pytest.mark.parametrize(("source", "calls"), [("import os\nos.listdir('runs')", 30), ("", 0)])
+def test_a_note_of_release_0_23_does_not_vouch_for_listed_files(source: str, calls: int) -> None:
+    Path("runs").mkdir()
+    Path("mine.py").write_text(source + MODEL.format(answer="text"))
+    ask()
+    arrays = {**np.load(file := "poqi-outputs/mine.answer.npz")}
+    note = {key: one for key, one in json.loads(str(arrays["note"])).items() if key != "seen"}
+    np.savez(file, **arrays | {"note": np.array(json.dumps(note))})
+    assert (ask()[1], ask()[1]) == (calls, 0)
 
 
 @pytest.mark.slow  # Runs models.

@@ -207,6 +207,7 @@ class CachedAnswers:
             "about": self.about,
             "files": self.dependencies.files,
             "variables": self.dependencies.variables,
+            "seen": self.dependencies.seen_outside(self.path.parent),
         }
         if self._lacks_classes(arrays):
             arrays["classes"], note["has_given_classes"] = np.array(self._classes), True

@@ -1,9 +1,11 @@
 """What a model reads while it is loaded or called: files, variables, and connections.
 
 A *stamp* says whether a file is still the same: its size, its times of change, and its SHA-256.
+A file that a model has only *seen*, in a listing or by asking for its time, has no SHA-256.
 Of a variable only a digest is kept, as it may be a key.
 """
 
+import glob
 import hashlib
 import os
 import re
@@ -13,14 +15,14 @@ import ssl
 import sys
 import sysconfig
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from contextlib import contextmanager, suppress
+from contextlib import ExitStack, contextmanager, suppress
 from functools import cache, wraps
 from importlib.util import source_from_cache
 from itertools import islice, product
 from pathlib import Path
 from stat import S_ISDIR, S_ISREG
 from types import FrameType
-from typing import Concatenate
+from typing import Concatenate, cast
 
 import psutil
 
@@ -50,6 +52,9 @@ _LAUNCHERS = (
 )
 """Code that starts programs for its caller."""
 
+_ASKING = ("stat", "lstat", "getmtime", "getctime", "getatime", "getsize")
+"""Functions of Python that tell their caller a file's size or time."""
+
 _CALLING_CODE = re.compile(
     r"\b(poqi_ensembles[/\\]models[/\\].+|poqi_cluster[/\\]language_model)\.py$"
 )
@@ -61,6 +66,7 @@ class Reads:
 
     Attributes:
         files: absolute path -> the file's size and times when it was first opened.
+        seen: the same for the files that it has listed, or asked for their size or time.
         written: the paths of the files that the model has written, which do not count.
         variables: the names of the variables, whether they are set or not.
         has_reached_out: True once it has used a connection, or the user's code another program.
@@ -68,6 +74,7 @@ class Reads:
 
     def __init__(self) -> None:
         self.files: dict[str, list[Json] | None] = {}
+        self.seen: Note = {}
         self.written: set[str] = set()
         self.variables: set[str] = set()
         self.has_reached_out = False
@@ -85,6 +92,7 @@ class Reads:
         """Let the files count that the model has written and then read, such as a download."""
         for path in filter(os.path.exists, self._read_back & self.written):
             self.written.remove(path)
+            self.seen.pop(path, None)
             self.files[path] = _status(Path(path))
         self._read_back.clear()
         self.has_reached_out = False  # What a model has fetched by now, it has.
@@ -95,14 +103,13 @@ class Reads:
         if path.endswith(".pyc"):
             with suppress(ValueError):
                 path = source_from_cache(path)
-        is_python = path.startswith(_STANDARD) and not is_installed(path)
-        is_device = path.startswith(_DEVICES) and not path.startswith("/dev/shm/")
-        if path not in self.files and not is_device and not is_python:
+        if path not in self.files and not _is_device(path) and not _is_pythons(path):
             self.files[path] = _status(Path(path))
 
     def update(self, other: Reads) -> None:
         """Add what another model has read."""
         self.files = other.files | self.files
+        self.seen = other.seen | self.seen
         self.written |= other.written
         self.variables |= other.variables
 
@@ -110,11 +117,12 @@ class Reads:
     def watching(self) -> Iterator[None]:
         """Note what is read in a ``with`` block, by any thread."""
         _install_hooks()
-        _watchers.append(self)
-        try:
+        with ExitStack() as stack:
+            if not _watchers:
+                stack.enter_context(_watching_looks())
+            _watchers.append(self)
+            stack.callback(_watchers.remove, self)
             yield
-        finally:
-            _watchers.remove(self)
 
 
 class Dependencies:
@@ -125,10 +133,11 @@ class Dependencies:
         self._environment = environment
         self.files: Note = {}
         self.variables: Note = {}
+        self._seen: Note = {}
 
     def clear(self) -> None:
         """Depend on nothing."""
-        self.files, self.variables = {}, {}
+        self.files, self.variables, self._seen = {}, {}, {}
 
     def change_since(self, note: Note) -> str:
         """Name something that has changed since a note was written; "" if nothing has."""
@@ -140,7 +149,14 @@ class Dependencies:
                 return "the environment" if name == _ALL else f"the variable {name}"
         counted = (name for name in files if not _CALLING_CODE.search(name))
         changed = next((name for name in counted if not _is_same(Path(name), files[name])), "")
+        seen = note.get("seen")
+        if not isinstance(seen, dict):  # Releases up to 0.23 have only the names in a folder.
+            seen = {}
+            folders = (name for name in files if isinstance(files[name], str) and is_users(name))
+            changed = changed or next((f"perhaps a file in {name}" for name in folders), "")
+        changed = changed or next((name for name in seen if _look(Path(name)) != seen[name]), "")
         if not changed:
+            self._seen |= seen
             self.files |= files
             self.variables |= variables
         return changed
@@ -155,6 +171,10 @@ class Dependencies:
                 self.files.pop(name, None)
             elif name not in self.files:
                 self.files[name] = _stamp(Path(path), status)
+        for path, look in [*reads.seen.items()]:
+            self._seen.setdefault(path.removeprefix(here), look)
+        for path in [*reads.written]:
+            self._seen.pop(path.removeprefix(here), None)
         now = dict(os.environ) if reads.variables - self.variables.keys() else {}
         for name in [*reads.variables, *(now if _ALL in reads.variables else ())]:
             # A model that sets a variable itself finds it set in a second run of this process.
@@ -163,12 +183,30 @@ class Dependencies:
                     *sorted({_digest_of(name, self._environment), _digest_of(name, now)})
                 ]
 
+    def seen_outside(self, cache: Path) -> Note:
+        """Return the sizes and times of the files that were seen, but for the run's own."""
+        own = cache.absolute()
+        return {
+            name: look
+            for name, look in self._seen.items()
+            if (path := Path(name).absolute()) != own
+            and not (path.parent == own and (path.suffix == ".npz" or path.name.startswith(".")))
+        }
+
 
 def _digest_of(name: str, environment: Mapping[str, str]) -> str:
     value: object = environment.get(name)
     if name == _ALL:
         value = sorted(own for own in environment if not _OF_THE_SESSION.fullmatch(own))
     return "" if value is None else hashlib.sha256(ascii((name, value)).encode()).hexdigest()[:16]
+
+
+def _is_pythons(path: str) -> bool:
+    return path.startswith(_STANDARD) and not is_installed(path)
+
+
+def _is_device(path: str) -> bool:
+    return path.startswith(_DEVICES) and not path.startswith("/dev/shm/")
 
 
 def _status(path: Path) -> list[Json] | None:
@@ -179,6 +217,14 @@ def _status(path: Path) -> list[Json] | None:
             return []
         if S_ISREG(status.st_mode):
             return [status.st_size, status.st_mtime_ns, status.st_ctime_ns]
+    return None
+
+
+def _look(path: Path) -> Json:
+    """Return the size and times of a file or folder; None if it is missing."""
+    with suppress(OSError, ValueError):
+        status = path.stat()
+        return [status.st_size, status.st_mtime_ns, status.st_ctime_ns]
     return None
 
 
@@ -239,6 +285,12 @@ def _frames() -> Iterator[FrameType]:
         frame = frame.f_back
 
 
+def _is_own_call() -> bool:
+    """Return whether this module has caused the present audit event."""
+    caller = sys._getframe(1).f_back
+    return caller is not None and caller.f_code is _note_listing.__code__
+
+
 def _is_on_purpose() -> bool:
     """Return False if Python imports, or a library looks around while it is imported."""
     for frame in _frames():
@@ -253,6 +305,85 @@ def _is_on_purpose() -> bool:
 def _note_variables(names: Iterable[str]) -> None:
     for reads in [*_watchers]:
         reads.variables.update(names)
+
+
+def _note_seen(files: Iterable[object]) -> None:
+    here = Path.cwd()
+    for path in (here / os.fsdecode(f) for f in files if isinstance(f, str | bytes | os.PathLike)):
+        name = str(path)
+        # The run itself changes the time of the current folder, and of Python's own caches.
+        is_own = here.is_relative_to(path) or "__pycache__" in path.parts
+        if not is_own and is_users(name) and not _is_device(name):
+            for reads in [*_watchers]:
+                if name not in reads.seen:
+                    reads.seen[name] = _look(path)
+
+
+def _note_listing(folder: object) -> None:
+    """Note the files in a folder, unless glob lists it, of which only the matches count."""
+    is_glob = any(frame.f_globals.get("__name__") == "glob" for frame in islice(_frames(), 1))
+    if isinstance(folder, str | bytes | os.PathLike) and not is_glob:
+        with suppress(OSError, ValueError), os.scandir(folder) as entries:
+            _note_seen(entry.path for entry in entries if entry.is_file())
+
+
+def _is_asked_by_user() -> bool:
+    """Return whether the caller of a hook gives a file's size or time to the user's own code."""
+    # Python's other functions only want to know whether there is such a file.
+    if _is_pythons((frame := sys._getframe(2)).f_code.co_filename):
+        if frame.f_code.co_name.endswith("lexists") and frame.f_back:  # As for runs/*/best.pt
+            return frame.f_back.f_globals.get("__name__") == "glob" and _is_on_purpose()
+        if frame.f_code.co_name not in _ASKING:
+            return False
+    while _is_pythons(frame.f_code.co_filename) and frame.f_back:
+        frame = frame.f_back
+    is_poqi = frame.f_globals.get("__name__", "").partition(".")[0].partition("_")[0] == "poqi"
+    return not is_poqi and not is_installed(frame.f_code.co_filename)
+
+
+def _watched_stat[**P, R](stat: Callable[P, R]) -> Callable[P, R]:
+    @wraps(stat)
+    def watched(*given: P.args, **named: P.kwargs) -> R:
+        if _watchers and named.get("dir_fd") is None and _is_asked_by_user():
+            _note_seen(given[:1] or [named.get("path")])
+        return stat(*given, **named)
+
+    return watched
+
+
+def _watched_glob[**P, R](find: Callable[P, Iterator[R]]) -> Callable[P, Iterator[R]]:
+    def noted(matches: Iterator[R], root: object) -> Iterator[R]:
+        for match in matches:
+            if _watchers and _is_on_purpose():
+                path = Path(*(os.fsdecode(cast("str", part)) for part in (root, match)))
+                _note_seen([path] if path.is_file() else [])
+            yield match
+
+    @wraps(find)
+    def watched(*given: P.args, **named: P.kwargs) -> Iterator[R]:
+        return noted(find(*given, **named), named.get("root_dir") or ".")
+
+    return watched
+
+
+@contextmanager
+def _watching_looks() -> Iterator[None]:
+    """Note a file's ``stat`` and the matches of ``glob``, which have no audit event."""
+    abilities = os.supports_fd, os.supports_dir_fd, os.supports_follow_symlinks
+    with ExitStack() as stack:
+        for owner, name, watched in (
+            (os, "stat", _watched_stat(os.stat)),
+            (os, "lstat", _watched_stat(os.lstat)),
+            (glob, "iglob", _watched_glob(glob.iglob)),
+            (Path, "glob", _watched_glob(Path.glob)),
+        ):
+            plain = getattr(owner, name)
+            setattr(owner, name, watched)
+            stack.callback(setattr, owner, name, plain)
+            for able in (one for one in abilities if plain in one):  # shutil asks these.
+                able.add(watched)
+                stack.callback(able.discard, watched)
+        yield
 
 
 def _note_reaching_out() -> None:
@@ -283,8 +414,9 @@ def _note_event(event: str, arguments: tuple[object, ...]) -> None:
             frame.f_code.co_filename.endswith("tokenize.py") for frame in islice(_frames(), 1)
         )
         files = () if is_quoted else arguments[:1]
-    elif event in ("os.listdir", "os.scandir") and _is_on_purpose():
+    elif event in ("os.listdir", "os.scandir") and not _is_own_call() and _is_on_purpose():
         files = [arguments[0] or "."]
+        _note_listing(arguments[0] or ".")
     elif event in ("socket.connect", "socket.sendto", "os.system"):
         _note_reaching_out()
     elif event == "subprocess.Popen" and isinstance(arguments[1], list | tuple):
