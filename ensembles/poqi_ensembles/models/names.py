@@ -11,6 +11,7 @@ from typing import Literal, NamedTuple, Self
 from urllib.parse import parse_qs, unquote_plus, urlsplit
 
 from poqi_common.words import OF_THE_CLIENT, without_passwords
+from poqi_runner.errors import DataError
 
 type ModelForm = Literal["function", "server", "chat", "hf", "torchvision", "onnx", "joblib"]
 
@@ -142,6 +143,23 @@ def chat_route(address: ModelAddress) -> str:
     return base.removesuffix(_CHAT_ROUTE) + _CHAT_ROUTE
 
 
+def check_login(address: str) -> None:
+    """Check that no password is taken for a part of the host or path, which messages show.
+
+    Raises:
+        DataError: it has a character that ends it too early.
+    """
+    # After a port, or a login and what is clearly a host, an @ belongs to the path or the query.
+    host = r"(?:localhost|[\w-]+(?:\.[\w-]+)+|(?:[\w.-]+|\[[\w:]+\]):\d+)(?:[/?#]|$)"
+    user = r"(?s)https?://[^[/?#:]*:(?!\d+[/?#])"
+    login = re.match(rf"{user}(.*?)@{host}", address) or re.match(rf"{user}(.*)@", address)
+    if login and re.search(r"[][/?#\s]", login[1]):
+        raise DataError(
+            "the password in a server's address has a blank or one of / ? # [ ]; write these as "
+            "%20, %2F, %3F, %23, %5B and %5D"
+        )
+
+
 class ModelAddress(NamedTuple):
     """A server or a file, as in ``iris.onnx?fields=width,height#scores``.
 
@@ -161,6 +179,7 @@ class ModelAddress(NamedTuple):
     @classmethod
     def of(cls, text: str) -> Self:
         """Parse an address."""
+        check_login(text)
         with suppress(OSError):  # An address can be too long for a path.
             if Path(text).is_file():
                 return cls(text)

@@ -141,8 +141,9 @@ def test_a_model_by_name_answers_alike_and_only_failures_are_asked_again(api: Ap
     with pytest.warns(UserWarning, match="m does not name one class in 2 .* 'It is not positive'"):
         assert poqi.agree(asked).answers.tolist() == [*QUESTIONS.values()]
     api.asked.clear()
-    assert ask().cached == {"m": 7}
-    assert {*api.asked} == {"filter", "wait forever", *(text for text in QUESTIONS if "|" in text)}
+    assert ask().cached == {"m": 6}
+    cut_off = [text for text in QUESTIONS if "|" in text]
+    assert {*api.asked} == {"filter", "refuse", "wait forever", *cut_off}
 
 
 @pytest.mark.slow  # Runs models.

@@ -4,7 +4,6 @@ import json
 import socket
 import time
 import warnings
-from collections import Counter
 from pathlib import Path
 from threading import Lock
 
@@ -144,6 +143,7 @@ def test_only_what_can_change_an_answer_is_in_the_key(monkeypatch: pytest.Monkey
         reply("half an ans") | {"error": "upstream"},
         {"choices": [{"message": {"content": ""}, "error": {"code": "overloaded"}}]},
         {"choices": [{"message": {"content": None}}]},
+        *map(reply, ["", " \n", None]),
     ],
 )
 def test_an_error_with_the_status_200_is_not_stored(failure: object) -> None:
@@ -185,9 +185,24 @@ def test_answers_of_release_0_5_stay_except_the_empty_ones() -> None:
         np.savez("poqi-outputs/m.npz", **arrays | {"note": np.array(json.dumps(note))})
         next(Path("poqi-outputs").glob(".replies-*")).unlink()
         for _ in range(2):
+            requests.clear()
             with pytest.warns(UserWarning, match="the reply is empty"):
                 answers(f"chat:m@{api}", ["a", "-"])
-        assert Counter(request.question for request in requests) == {"a": 1, "-": 2}
+            assert {request.question for request in requests} == {"-"}
+
+
+@pytest.mark.slow
+def test_an_empty_reply_that_release_0_23_has_stored_is_asked_for_again() -> None:
+    replies = {"one": "yes", "two": "EMPTY"}
+    with chat_server(lambda asked: reply(replies[asked.question], "m")) as (api, requests):
+        answers(f"chat:m@{api}", [*replies])
+        log = next(Path("poqi-outputs").glob(".replies-*"))
+        log.write_text(log.read_text().replace('"EMPTY"', "null"))
+        arrays = {**np.load("poqi-outputs/m.npz"), "answers": np.array(["yes", ""])}
+        np.savez("poqi-outputs/m.npz", **arrays)
+        replies["two"] = "no"
+        assert answers(f"chat:m@{api}", [*replies]) == ["yes", "no"]
+    assert [request.question for request in requests] == ["one", "two", "two"]
 
 
 @pytest.mark.slow

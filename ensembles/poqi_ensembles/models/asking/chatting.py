@@ -167,9 +167,6 @@ class ChatModel(AnsweringModel):
             return len(str(self._pending.inputs.row(position)))
         return sys.maxsize
 
-    def _why_abstaining(self, position: int) -> str:
-        return "the reply is empty" if self._pending.is_answered(position) else ""
-
     def _was_loaded(self) -> bool:
         return False
 

@@ -145,7 +145,8 @@ class CachedReplies(CachedAnswers):
         self.answers.clear()
         for entry in self._entries:
             if not any(rival_of(author, deepcopy(entry.about)) for author in authors):
-                self.answers.update(entry.replies)
+                # Releases up to 0.23 have stored empty replies, which are failures.
+                self.answers.update({key: text for key, text in entry.replies.items() if text})
         self._logged = {*self.answers}
         self._take_former_replies()
 

@@ -25,13 +25,13 @@ from poqi_ensembles.models.model import (
     RunOptions,
     UnansweredError,
 )
-from poqi_ensembles.models.names import ModelAddress, chat_route
+from poqi_ensembles.models.names import ModelAddress, chat_route, check_login
 from poqi_ensembles.models.servers.http import (
     exchange,
     pacer_for,
     reason_in,
     seconds_of_node,
-    values_in,
+    secrets_of,
 )
 from poqi_ensembles.models.servers.pacing import (
     AT_ONCE,
@@ -95,7 +95,7 @@ class ChatReply(NamedTuple):
     """Whole reply to one question.
 
     Attributes:
-        text: None if it is empty, or the model refuses to answer.
+        text: None only in the place of a failure.
         version: what the server calls the model, with its fingerprint.
     """
 
@@ -109,7 +109,7 @@ class LanguageModelError(ValueError):
 
 
 class _UnfinishedError(ValueError):
-    """Error for a reply that was cut off or filtered."""
+    """Error for a reply that is empty, or was cut off or filtered."""
 
 
 def choose(
@@ -227,7 +227,7 @@ def _key_for(address: ModelAddress) -> str | None:
         # The user may have written the key itself, which must not get into a log.
         called = "after key=" if "key" in address.options else variable
         raise ModelLoadError(f"the environment variable {called} must hold the API key")
-    return os.environ[variable].strip() if variable else None
+    return os.environ[variable] if variable else None
 
 
 def _blamed_in(refusal: RefusedError, texts: Sequence[str]) -> set[str]:
@@ -265,14 +265,25 @@ class ChatClient:
         system: str = "",
         tries: float = _TRIES,
     ) -> None:
-        """Prepare requests with the further fields ``settings``, and a ``system`` prompt."""
+        """Prepare requests with the further fields ``settings``, and a ``system`` prompt.
+
+        Raises:
+            DataError: the key or the address's password cannot be sent.
+        """
+        check_login(api)
+        key = (key or "").strip()
+        if not (key.isascii() and key.isprintable()):  # The library's own error would quote it.
+            raise ModelLoadError(
+                f"the API key for {model} has a second line, or a character that HTTP cannot "
+                "send; give the key alone"
+            )
         self._api, self._pacer = api, pacer
         self._preamble = [{"role": "system", "content": system}] if system else []
         self._public = without_passwords(api.partition("?")[0])
         self._fields = {_TEMPERATURE: 0, **settings, "model": model}
         texts = (one if isinstance(one, str) else json.dumps(one) for one in settings.values())
-        self._values = [*texts, *values_in(api.partition("?")[2])]
-        """What the user has written after the address, which no message repeats."""
+        self._values = [*texts]
+        """The fields that the user has written after the address, which no message repeats."""
         self._guessed = {name for name in settings if not _OF_THE_BODY.fullmatch(name)}
         """Fields that are also in the query, where they may belong."""
         self._optional = self._guessed | ({_TEMPERATURE} - settings.keys())
@@ -364,22 +375,24 @@ class ChatClient:
         Raises:
             ValueError: the reply is unfinished, or not that of a chat API.
         """
+        secrets = secrets_of(self._api, self._head, self._values)
         try:
             completion = convert(json.loads(body), _Completion)
         except ValueError as error:
-            reason = reason_in(body.decode(errors="replace"), self._values) or error
+            reason = reason_in(body.decode(errors="replace"), secrets) or error
             raise ValueError(f"{self._public} does not answer like a chat API: {reason}") from None
         if not completion.choices:
             raise _UnfinishedError("the reply is empty")
         content = completion.choices[0].message.content
         end = completion.choices[0].finish_reason
         if end and not _FINISHED.match(end):
+            shown = secrets.hide(end)
             hint = self._name_limit() if end == "length" else ""
-            raise _UnfinishedError(f"the reply was cut off or filtered ({end}){hint}")
+            raise _UnfinishedError(f"the reply was cut off or filtered ({shown}){hint}")
         if isinstance(content, list):
             content = "".join(part.text for part in content if part.type in ("text", "output_text"))
-        if not content and not end:  # Nothing shows that the model has run.
+        if not (text := (content or "").strip()):
             raise _UnfinishedError("the reply is empty")
         author = Author(f"{self._fields['model']}@{self._public}", completion.model or "")
         version = " ".join(filter(None, (completion.model, completion.system_fingerprint)))
-        return ChatReply((content or "").strip() or None, author, version)
+        return ChatReply(text, author, version)

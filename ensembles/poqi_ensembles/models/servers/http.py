@@ -4,21 +4,21 @@ import asyncio
 import json
 import logging
 import os
-import re
 from base64 import b64encode
-from collections.abc import Iterable, Mapping
-from contextlib import closing, suppress
+from collections.abc import Coroutine, Iterable, Iterator, Mapping
+from contextlib import suppress
 from contextvars import ContextVar
-from functools import cache
+from functools import partial
 from itertools import count
 from socket import gaierror
+from ssl import SSLCertVerificationError
 from typing import NamedTuple
-from urllib.parse import unquote, unquote_plus, urlsplit
+from urllib.parse import unquote, urlsplit
 
 import httpx2
 
 from poqi_common.retry import TransientError, retry, retry_after
-from poqi_common.words import HIDDEN, without_passwords
+from poqi_common.words import without_passwords
 from poqi_core.version import __version__
 from poqi_ensembles.models.model import (
     MODEL_SECONDS,
@@ -28,14 +28,15 @@ from poqi_ensembles.models.model import (
     UnansweredError,
 )
 from poqi_ensembles.models.names import ModelAddress
+from poqi_ensembles.models.servers.connections import POOL, Transport, UnusableProxyError
 from poqi_ensembles.models.servers.pacing import (
     AT_ONCE,
     Deadline,
     LateError,
     OverloadedError,
     Pacer,
-    in_threads,
 )
+from poqi_ensembles.models.servers.secrets import Secrets, values_in
 
 _SECONDS = 120.0
 """Default time for one request and its retries, outside a node."""
@@ -58,15 +59,15 @@ _MOST_REDIRECTS = 10
 _SECRETS = ("authorization", "api-key")
 """Headers that a redirection must not take to another server."""
 
-_LONGEST_WORD = 5
-"""Length up to which a value is hidden in a server's words only where it stands alone."""
-
 _is_asking = ContextVar("is_asking", default=False)
 
 # The client logs whole addresses, which a model's own logging.basicConfig() would print.
-logging.getLogger("httpx2").addFilter(lambda _: not _is_asking.get())
+for _logger in "httpx2", "httpcore2.http11":
+    logging.getLogger(_logger).addFilter(lambda _: not _is_asking.get())
 
-_tls_context = cache(httpx2.create_ssl_context)
+
+class _DowngradeError(Exception):
+    """Error for a redirection from https to http; its message is the new server."""
 
 
 class HttpReply(NamedTuple):
@@ -112,6 +113,15 @@ def pacer_for(address: ModelAddress) -> Pacer:
     return Pacer(seconds_for(address), int(given), is_per_batch=seconds_of_node() is not None)
 
 
+def secrets_of(address: str, headers: Mapping[str, str], values: Iterable[str]) -> Secrets:
+    """Return what no message about a request may repeat, with these further ``values``."""
+    parts = urlsplit(address)
+    sent = (value for name, value in headers.items() if name.lower() in _SECRETS)
+    keys = (value.removeprefix("Bearer ").removeprefix("Basic ") for value in sent)
+    login = unquote(parts.password or parts.username or "")
+    return Secrets([*keys, login, *values_in(parts.query)], values)
+
+
 def exchange(
     address: str,
     deadline: Deadline,
@@ -131,6 +141,7 @@ def exchange(
 
     After a redirection, another server gets no key and no parameter of the query, and
     ``body_for_others`` if that is given.  No error repeats these, or the further ``values``.
+    A redirection from https to http is refused.
 
     Raises:
         UnansweredError: the server is unreachable, busy or late.
@@ -143,45 +154,41 @@ def exchange(
         login = unquote(f"{parts.username}:{parts.password or ''}")
         sent["authorization"] = f"Basic {b64encode(login.encode()).decode()}"
     sent |= {name.lower(): value for name, value in (headers or {}).items()}
-    keys = [sent[name].split()[-1] for name in _SECRETS if name in sent]
-    secrets = [*keys, *values, *values_in(parts.query)]
+    secrets = secrets_of(address, sent, values)
     url = f"{public}?{parts.query}" if parts.query else public
     failures = count(1)
 
-    def send(_: None) -> HttpReply:
-        method = "GET" if body is None else "POST"
-        request = httpx2.Request(method, url, content=body, headers=sent)
-        # asyncio.run would wait beyond the deadline for a name server.
-        with closing(asyncio.new_event_loop()) as loop:
-            return loop.run_until_complete(_in_time(request, body_for_others, deadline))
-
     def attempt() -> HttpReply:
         problem: ValueError
-        pause = None
+        pause, transport = None, Transport(secrets)
+        who = partial(transport.describe, public)
         deadline.pause.wait(deadline)
         try:
-            # The caller's thread may already run an event loop, as in a notebook.
-            (reply,) = in_threads(send, [None])
+            method = "GET" if body is None else "POST"
+            request = httpx2.Request(method, url, content=body, headers=sent)
+            reply = POOL.run(_in_time(_followed(request, body_for_others, transport), deadline))
             if expects_json and _breaks_off(reply):
                 raise httpx2.ReadError("its reply breaks off")
         except TimeoutError:
-            raise LateError(f"{public} does not answer in time") from None
-        except (OSError, httpx2.HTTPError, httpx2.InvalidURL, ImportError) as error:
-            # A closed connection may be temporary too: Docker opens a container's port before
-            # the server listens.  A SOCKS proxy needs a further package.
-            cause = _first_cause(error)
-            is_absent = isinstance(cause, ConnectionRefusedError | gaierror)
-            kind = NoServerError if is_absent else UnansweredError
-            reason = "Connection refused" if isinstance(cause, ConnectionRefusedError) else error
-            problem = kind(
-                f"{public} does not answer: {_hide(secrets, str(reason) or repr(cause))}"
-            )
+            raise LateError(f"{who()} does not answer in time") from None
+        except UnusableProxyError as error:
+            raise NoServerError(
+                f"{transport.proxy} cannot be used for {public}: {error}, or list the server in "
+                "no_proxy"
+            ) from None
+        except _DowngradeError as error:
+            raise UnansweredError(
+                f"{who()} redirects to {error}, where the request would go without "
+                "encryption; if you accept that, give that address yourself"
+            ) from None
+        except (OSError, httpx2.HTTPError, httpx2.InvalidURL) as error:
+            problem = _silence(who(), error, secrets)
         else:
             status = _status_of_failure(reply)
             if status is None:
                 return reply
-            who = f"{public} redirects to {reply.moved_to}, which" if reply.moved_to else public
-            problem = _refusal(who, status, reply.body.decode(errors="replace"), secrets)
+            moved = reply.moved_to and f" redirects to {secrets.hide(reply.moved_to)}, which"
+            problem = _refusal(who() + moved, status, reply.body.decode(errors="replace"), secrets)
             if asked := _requested_pause(reply.headers):
                 deadline.pause.extend(asked, str(problem))
             if isinstance(problem, OverloadedError):
@@ -239,7 +246,19 @@ def _requested_pause(headers: Mapping[str, str]) -> float | None:
     return milliseconds / 1000 if milliseconds else retry_after(headers.get("retry-after", ""))
 
 
-def _refusal(who: str, status: int, words: str, secrets: Iterable[str]) -> ValueError:
+def _silence(who: str, error: Exception, secrets: Secrets) -> UnansweredError:
+    """Return the error for a request without a reply."""
+    causes = [*_with_causes(error)]
+    if any(isinstance(cause, ConnectionRefusedError) for cause in causes):
+        return NoServerError(f"{who} does not answer: Connection refused")
+    message = f"{who} does not answer: {secrets.hide(str(error) or repr(causes[-1]))}"
+    if any(isinstance(cause, SSLCertVerificationError) for cause in causes):
+        message += "; to trust an authority of your own, name its file in SSL_CERT_FILE"
+    # A closed connection may be temporary: Docker opens a container's port before its server does.
+    return (NoServerError if isinstance(causes[-1], gaierror) else UnansweredError)(message)
+
+
+def _refusal(who: str, status: int, words: str, secrets: Secrets) -> ValueError:
     message = f"{who} refuses: {status} {reason_in(words, secrets)}".rstrip()
     if status in _BUSY and not _lacks_credit(words):
         return OverloadedError(message)
@@ -260,37 +279,43 @@ def _lacks_credit(words: str) -> bool:
         return False
 
 
-async def _in_time(
-    request: httpx2.Request, body_for_others: bytes | None, deadline: Deadline
-) -> HttpReply:
+async def _in_time(sending: Coroutine[None, None, HttpReply], deadline: Deadline) -> HttpReply:
     """Send a request once, and hang up at the deadline, so that the server stops working on it."""
     _is_asking.set(True)
     # The client's own timeouts start anew with each byte, and gateways send blank lines.
-    task = asyncio.create_task(_followed(request, body_for_others))
-    while not task.done():
-        if (left := deadline.left()) <= 0:  # It moves with each reply to another request.
-            task.cancel()
-            await asyncio.gather(task, return_exceptions=True)
-            raise TimeoutError
-        await asyncio.wait([task], timeout=left)
+    task = asyncio.create_task(sending)
+    try:
+        while not task.done():
+            if (left := deadline.left()) <= 0:  # It moves with each reply to another request.
+                raise TimeoutError
+            await asyncio.wait([task], timeout=left)
+    finally:
+        task.cancel()
+        await asyncio.gather(task, return_exceptions=True)
     return task.result()
 
 
-async def _followed(first: httpx2.Request, body_for_others: bytes | None) -> HttpReply:
+async def _followed(
+    first: httpx2.Request, body_for_others: bytes | None, transport: Transport
+) -> HttpReply:
     """Send a request, and follow its redirections."""
     request = first
-    async with httpx2.AsyncClient(verify=_tls_context(), timeout=None) as client:
+    async with httpx2.AsyncClient(transport=transport, trust_env=False, timeout=None) as client:
         for _ in range(_MOST_REDIRECTS):
             reply = await client.send(request)
             if reply.next_request is None:
-                moved_to = "" if request is first else str(request.url).partition("?")[0]
-                return HttpReply(
-                    reply.status_code, reply.headers, reply.content, without_passwords(moved_to)
-                )
+                moved_to = "" if request is first else _shown(request.url)
+                return HttpReply(reply.status_code, reply.headers, reply.content, moved_to)
+            if request.url.scheme == "https" != reply.next_request.url.scheme:
+                raise _DowngradeError(_shown(reply.next_request.url.join("/")))
             request = reply.next_request
             if not _is_same_server(first.url, request.url):
                 request = _for_others(request, first.url, body_for_others or first.content)
     raise httpx2.TooManyRedirects("its redirections do not end")
+
+
+def _shown(url: httpx2.URL) -> str:
+    return without_passwords(str(url).partition("?")[0])
 
 
 def _is_same_server(first: httpx2.URL, other: httpx2.URL) -> bool:
@@ -314,27 +339,16 @@ def _for_others(request: httpx2.Request, first: httpx2.URL, body: bytes) -> http
     )
 
 
-def _first_cause(error: BaseException) -> BaseException:
-    """Return the error of the system, which the client has wrapped in several of its own."""
+def _with_causes(error: BaseException) -> Iterator[BaseException]:
+    """Yield an error of the client, and those that it has wrapped, down to that of the system."""
+    yield error
     inner = error.exceptions[0] if isinstance(error, BaseExceptionGroup) else None
     inner = inner or error.__cause__ or error.__context__
-    return _first_cause(inner) if inner and not isinstance(error, gaierror) else error
+    if inner and not isinstance(error, gaierror):
+        yield from _with_causes(inner)
 
 
-def values_in(query: str) -> list[str]:
-    """Return the values of a query, as they are written and as a server reads them."""
-    written = [pair.partition("=")[2] or pair for pair in query.split("&")]
-    return [*written, *map(unquote, written), *map(unquote_plus, written)]
-
-
-def _hide(secrets: Iterable[str], text: str) -> str:
-    for secret in sorted(filter(None, secrets), key=len, reverse=True):
-        alone = rf"(?<!\w){re.escape(secret)}(?!\w)"
-        text = re.sub(alone if len(secret) <= _LONGEST_WORD else re.escape(secret), HIDDEN, text)
-    return text
-
-
-def reason_in(words: str, secrets: Iterable[str]) -> str:
+def reason_in(words: str, secrets: Secrets) -> str:
     """Extract the reason from a refusal: the message in its JSON, or else its last line."""
     try:
         reason = json.loads(words)
@@ -342,4 +356,4 @@ def reason_in(words: str, secrets: Iterable[str]) -> str:
         reason = "" if words.lstrip().startswith("<") else words.strip().rpartition("\n")[2]
     for field in ("error", "detail", "message"):
         reason = reason.get(field) or reason if isinstance(reason, dict) else reason
-    return " ".join(_hide(secrets, str(reason)).split())[:_LONGEST_REASON]
+    return " ".join(secrets.hide(str(reason)).split())[:_LONGEST_REASON]
