@@ -4,6 +4,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from pickle import UnpicklingError
+from pickletools import genops
 from typing import TYPE_CHECKING, cast
 from zipfile import ZIP_STORED, ZipFile, is_zipfile
 
@@ -18,8 +19,10 @@ from poqi_runner.numpy_files import STAND_INS, UnpickledArray, arrays_of
 if TYPE_CHECKING:
     import torch
 
-_OLD_FORMAT = (0x1950A86A20F9469CFC6C).to_bytes(10, "little")
-"""The magic number at the head of a file of ``torch.save`` that is no archive."""
+_MAGIC = 0x1950A86A20F9469CFC6C
+
+_OLD_FORMAT = _MAGIC.to_bytes(10, "little"), str(_MAGIC).encode()
+"""How pickles spell the number at the head of a file of ``torch.save`` that is no archive."""
 
 
 def read_safetensors(path: Path) -> dict[str, AnyArray]:
@@ -85,7 +88,7 @@ def load_safely(path: Path, stand_ins: Mapping[str, object], *, mapped: bool = F
     called in its place.  With ``mapped``, only the numbers that are used are read.
 
     Raises:
-        DataError: the file has the old format, which today's torch refuses.
+        DataError: the file has the old format, or a pickle protocol that torch refuses.
         ForeignObjectError: the file names other classes or functions; the message lists them.
         UnpicklingError: torch refuses the file for another reason.
     """
@@ -100,15 +103,33 @@ def load_safely(path: Path, stand_ins: Mapping[str, object], *, mapped: bool = F
         except Exception as error:  # Its message would advise to run the code.
             if isinstance(error, RuntimeError) and "allocate memory" in str(error):
                 raise MemoryError from error
+            if "Unsupported operand" in str(error) and (protocol := _other_protocol(path)):
+                raise DataError(
+                    f"{path} was saved with {protocol}, which torch cannot load safely; if you "
+                    "trust the file, load it with weights_only=False, and save it again without "
+                    "that argument"
+                ) from None
             with suppress(Exception):
                 others = sorted(torch.serialization.get_unsafe_globals_in_checkpoint(path))
     with path.open("rb") as file:
-        if _OLD_FORMAT in file.read(32):
+        head = file.read(40)
+        if any(magic in head for magic in _OLD_FORMAT):
             raise DataError(
                 f"{path} has the format of torch before 1.6, which torch cannot load safely; if "
                 "you trust the file, load it with weights_only=False, and save it again"
             )
     raise ForeignObjectError(listed(others)) if others else UnpicklingError
+
+
+def _other_protocol(path: Path) -> str | None:
+    """Name the protocol of an archive's pickle, if that is whole and not of torch's default."""
+    with suppress(Exception), ZipFile(path) as archive:
+        (name,) = (name for name in archive.namelist() if name.endswith("/data.pkl"))
+        (first, protocol, _), *_ = genops(archive.read(name))  # This only parses.
+        if first.name != "PROTO":
+            return "pickle_protocol=0 or 1"
+        return None if protocol == 2 else f"pickle_protocol={protocol}"
+    return None
 
 
 @contextmanager

@@ -143,3 +143,18 @@ def test_a_missing_package_is_named(
     (tmp_path / name).write_bytes((FILES / "tensors.pt").read_bytes())
     with pytest.raises(ValueError, match=f'needs {package}.*pip install .*"{package}>='):
         vote_on(tmp_path / name)
+
+
+@pytest.mark.torch
+@pytest.mark.filterwarnings("ignore:Detected pickle protocol")
+@pytest.mark.parametrize("protocol", [0, 4, 5])
+def test_a_refused_pickle_protocol_is_told_from_damage(protocol: int, tmp_path: Path) -> None:
+    import torch
+
+    torch.save(torch.tensor(ROWS), path := tmp_path / "a.pt", pickle_protocol=protocol)
+    with pytest.raises(DataError, match=f"saved with pickle_protocol={protocol}") as refusal:
+        vote_on(path)
+    assert "damaged" not in str(refusal.value).replace(str(tmp_path), "")
+    path.write_bytes(path.read_bytes()[:-200])
+    with pytest.raises(DataError, match="is damaged"):
+        vote_on(path)
