@@ -12,6 +12,7 @@ from typing import cast
 import numpy as np
 
 from poqi_common.words import first_of, joined
+from poqi_core.protocols.rules import most_faults
 from poqi_ensembles.errors import AmbiguousKindError
 from poqi_ensembles.formats.cells import are_integers, as_numbers, decimals
 from poqi_ensembles.formats.coded import Coded, objects_of, texts_of
@@ -57,6 +58,7 @@ from poqi_ensembles.kinds.checks import (
 from poqi_ensembles.kinds.classes.scores import ONE_NUMBER, kind_of, looked_at, sum_to
 from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_ensembles.reading.answers import ModelAnswers, most
+from poqi_ensembles.reading.column_copies import find_differing
 from poqi_ensembles.reading.doubts import Doubt, Rival, Topic, doubts_among
 from poqi_ensembles.reading.names import (
     ANSWERS,
@@ -64,8 +66,11 @@ from poqi_ensembles.reading.names import (
     MEASURES,
     SCORES,
     ColumnRole,
+    are_called_voters,
     called_true,
     describes_answers,
+    has_answers,
+    is_bookkeeping,
     is_prediction,
     is_step,
     judges_answers,
@@ -73,6 +78,7 @@ from poqi_ensembles.reading.names import (
     role_by_name,
     says,
 )
+from poqi_ensembles.reading.paths import path_of
 from poqi_ensembles.reading.request import ReadRequest
 from poqi_ensembles.reading.schema import Schema
 from poqi_ensembles.reading.spelling import without_common_words
@@ -89,6 +95,9 @@ _MOST_MODELS = 30
 
 _RARE = 0.1
 """Share of the votes for other labels than the most frequent one, up to which votes hardly vary."""
+
+_DISSENT = 1 / 3
+"""That share, up to which voters beside steady ones only dissent."""
 
 
 def checked(found: Found, request: ReadRequest) -> LoadedAnswers:
@@ -159,9 +168,13 @@ def _about_fields(found: Found, table: Table, request: ReadRequest) -> Iterator[
     if len(found.files.tables) == 1 and not any(part.model for part in found.schemas):
         yield two_series(models)
         yield from doubtful_voters(found, table)
-    if steady and not request.models_in and (share or _unused(found, table)):
+    if (
+        steady
+        and not request.models_in
+        and (_may_have_other_answers(found, table) or _may_vote_alone(voters, steady))
+    ):
         yield Doubt(f"most voters never vary: {first_of(steady, 5)}; they may not be models")
-    elif is_noise and share <= _RARE and _unused(found, table):
+    elif is_noise and share <= _RARE and _may_have_other_answers(found, table):
         yield Doubt(f"the votes in {shown} hardly vary; they may not be the answers")
 
 
@@ -241,6 +254,38 @@ def _unused(found: Found, table: Table) -> list[str]:
         if not (is_unnamed(name) and table.has_names)
         if name not in table.scalars or kind_of_cells([table.scalars[name]]) != "fraction"
     ]
+
+
+def _may_have_other_answers(found: Found, table: Table) -> bool:
+    """Return whether an unused field varies, and is more than a text or a label of each sample."""
+    is_wide = len(found.files.tables) == 1 and not any(part.model for part in found.schemas)
+    samples, texts = max(model.rows for model in found.models), []
+    coded = (model.values for model in found.models[:40] if isinstance(model.values, Coded))
+    votes = {text for own in coded for text in texts_of(own, 200)} - {""}
+    for name in _unused(found, table):
+        column = table.scalars.get(name)
+        if column and is_wide and called_true([name]) and not votes.isdisjoint(column.texts.values):
+            continue
+        if column is None or 1 < len(column.texts.values) <= samples / 2:
+            return True
+        if len(column.texts.values) > 1 and not is_bookkeeping(name):
+            texts.append(name)
+    if is_wide:
+        return len(texts) > 1 and (are_called_voters(texts) or kappa_of(table, texts) > 0)
+    return any(has_answers(name) or find_differing(found.models, path_of(name)) for name in texts)
+
+
+def _may_vote_alone(voters: Sequence[ModelAnswers], steady: Sequence[str]) -> bool:
+    """Return whether the voters that vary can be the only models, as beside counters of 0.
+
+    They then agree, are too many for liars, and stand out by their names or by their dissent.
+    """
+    others = [one for one in voters[:40] if one.name not in steady]
+    samples, labels = pooled_votes(others)
+    if len(others) <= max(most_faults(len(voters)), 1) or not kappa(samples, labels):
+        return False
+    are_named = are_called_voters([one.name for one in others]) and not are_called_voters(steady)
+    return are_named or share_of_others(labels) > _DISSENT
 
 
 def _check_texts(models: Sequence[ModelAnswers], table: Table, kind: str | None) -> None:

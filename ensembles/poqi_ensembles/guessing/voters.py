@@ -3,7 +3,7 @@
 import re
 from collections import Counter
 from collections.abc import Collection, Iterable, Iterator, Mapping, Sequence
-from itertools import combinations, islice, permutations
+from itertools import combinations, islice, permutations, starmap
 
 import numpy as np
 
@@ -26,6 +26,7 @@ from poqi_ensembles.guessing.votes import are_shared, cells_of, columns_that_vot
 from poqi_ensembles.kinds.assembly import Found
 from poqi_ensembles.kinds.checks import SIGNIFICANT, kappa
 from poqi_ensembles.kinds.outputs import LoadedAnswers
+from poqi_ensembles.kinds.texts.statements import read_text
 from poqi_ensembles.reading.answers import ModelAnswers, most
 from poqi_ensembles.reading.doubts import Doubt, Rival
 from poqi_ensembles.reading.names import (
@@ -62,6 +63,12 @@ _PAIRED = 30
 
 _MISREAD = 0.02
 """Share of the raw texts that need not contain the answer which was parsed from them."""
+
+_READ = 200
+"""Maximum number of a voter's texts that are read to see whether it wraps its answers."""
+
+_WRAPPED = 0.25
+"""Share of parsed answers that can look wrapped by themselves, as ``The Beatles`` does."""
 
 _APART = 0.75
 """Share of the kappa within a series of voters up to which two series agree as two."""
@@ -229,8 +236,13 @@ def all_doubled(found: Found, copies: Mapping[str, str]) -> Doubt | None:
     models = {model.name: model for model in found.models}
     tables = [*_voters_by_table(found)]
     pairs = [{models[copy].alias, models[first].alias} for copy, first in copies.items()]
-    if not all(len(pair) > 1 and any(pair <= own.keys() for own in tables) for pair in pairs):
-        return None
+    for pair in pairs:
+        table = next((own for own in tables if pair <= own.keys()), None)
+        if table is None or len(pair) < 2:
+            return None
+        one, other = (cells_of(table[name]) for name in pair)
+        if not (_are_bare(one, other) or _are_bare(other, one)):
+            return None
     # Two camps in one table can be the honest models and the liars.
     if len(tables) == 1 and len(models) - len(copies) <= 2:
         return None
@@ -268,11 +280,27 @@ def _raw_pairs(columns: Mapping[str, Column], *, is_alone: bool) -> Iterator[tup
     for parsed, raw in permutations(cells, 2):
         one, other = cells[parsed], cells[raw]
         # A column with only the answers of the other has no raw texts, however seldom they differ.
-        if {*other} - {*one, ""} and is_raw_form([*other], [*one]):
+        if {*other} - {*one, ""} and is_raw_form([*other], [*one]) and _are_bare(one, other):
             both = (one != "") & (other != "")
             differ = (((own != one) & (own != other) & (own != ""))[both] for own in cells.values())
             if not is_alone or any(rows.sum() >= _FEWEST_CASES for rows in differ):
                 yield parsed, raw
+
+
+def _are_bare(answers: Iterable[str], texts: Iterable[str]) -> bool:
+    """Return whether answers can have been parsed from the longer texts beside them."""
+    pairs = [pair for pair in zip(answers, texts, strict=False) if all(pair) and len({*pair}) > 1]
+    return sum(starmap(_is_wrapped, pairs[:_READ])) <= _WRAPPED * len(pairs[:_READ])
+
+
+def _is_wrapped(answer: str, text: str) -> bool:
+    """Return whether an answer has words or marks around it, as ``**B**`` and ``It is B`` do."""
+    if any(not mark.isalnum() and mark not in text for mark in answer[0] + answer[-1]):
+        return True
+    if re.fullmatch(r"\(\w\)|[-+$]?\d([\d.,]*\d)?(%| \w+)?", answer):  # Such as (B), or 2 stars.
+        return False
+    stated = read_text(answer)
+    return stated is not None and stated.spelling != answer
 
 
 def _contains(text: str, answer: str) -> bool:

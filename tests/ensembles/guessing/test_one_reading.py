@@ -64,13 +64,39 @@ def test_one_liar_does_not_stop_the_vote(lie: str, share: float, tmp_path: Path)
         assert_that_all_vote(dict(zip(names, columns, strict=True)), {}, tmp_path)
 
 
-def test_one_judge_among_steady_ones_is_outvoted(tmp_path: Path) -> None:
-    rows = (f"t{n},safe,safe,safe,{'safe' if n % 5 else 'unsafe'}\n" for n in range(60))
-    (tmp_path / "a.csv").write_text("".join(["id,ann,bob,joe,eve\n", *rows]))
-    result = as_guessed(tmp_path / "a.csv")
+JUDGES = {name: ["safe"] * 60 for name in ("ann", "bob", "joe")} | {
+    "eve": ["unsafe", "safe", "safe", "safe", "safe"] * 12
+}
+TEXTS = {"id": [f"t{row}" for row in range(60)], "text": [f"a text {row}" for row in range(60)]}
+
+
+@pytest.mark.slow_after_first
+@pytest.mark.parametrize(
+    ("others", "is_long"),
+    [
+        ({"id": TEXTS["id"]}, False),
+        (TEXTS | {"url": [f"/page/{row}" for row in range(60)], "split": ["test"] * 60}, False),
+        (TEXTS | {"label": JUDGES["eve"]}, False),
+        (TEXTS, True),
+    ],
+)
+def test_one_judge_among_steady_ones_is_outvoted(others, is_long, tmp_path: Path) -> None:
+    table = pd.DataFrame(others | JUDGES)
+    if is_long:
+        table = table.melt([*others], var_name="judge", value_name="verdict")
+    table.to_csv(tmp_path / "a.csv", index=False)
+    result = vote_on(tmp_path / "a.csv")
     assert result.answers.tolist() == ["safe"] * 60
     assert result.support.tolist() == [3, 4, 4, 4, 4] * 12
-    assert "most voters never vary: ann, bob" in doubt_about(tmp_path / "a.csv")
+
+
+@pytest.mark.slow
+def test_steady_voters_are_doubted_beside_fields_that_can_be_the_answers(tmp_path: Path) -> None:
+    counters = {name: [0] * 60 for name in ("skipped", "errors", "retries")}
+    rare = {"pred_a": [1, 0, 0, 0, 0] * 12, "pred_b": [1, 0, 0, 0, 0] * 11 + [0] * 5}
+    for columns in JUDGES | {"category": [*"xyz"] * 20}, counters | rare:
+        pd.DataFrame(TEXTS | columns).to_csv(tmp_path / "a.csv", index=False)
+        assert "never vary" in doubt_about(tmp_path / "a.csv")
 
 
 @pytest.mark.slow

@@ -1,5 +1,7 @@
 """A guess is doubted if every voter has a copy, or if one has the raw texts of another."""
 
+from itertools import combinations
+
 import numpy as np
 import pandas as pd
 import pytest
@@ -66,3 +68,25 @@ def test_a_rare_class_with_a_longer_name_is_no_raw_text(rare):
     rows = np.arange(900)
     cameras = {f"cam{n}": np.where((rows < 40) | (rows % 120 == n), rare, "ok") for n in range(3)}
     assert doubts_on(pd.DataFrame(cameras)) == []
+
+
+WRAPPERS = "The answer is {}.", "**{}**", "{}.", "The answer is **{}**.", "Answer: {}", "[{}]"
+CITIES = np.resize(["Paris", "Oslo", "Lima"], 24)
+
+
+@pytest.mark.slow
+def test_only_a_bare_answer_can_be_parsed_from_another_voter():
+    others = {"third": np.roll(CITIES, 1), "fourth": np.where(np.arange(24) % 2, CITIES, "Rome")}
+    for first, second in combinations((*WRAPPERS, "{}"), 2):
+        said = {"first": [*map(first.format, CITIES)], "second": [*map(second.format, CITIES)]}
+        is_doubted = bool(doubts_on(pd.DataFrame(said | others), kind="texts"))
+        assert is_doubted == (second == "{}"), (first, second)
+
+
+@pytest.mark.slow
+def test_pairs_that_agree_in_words_of_their_own_are_not_doubled():
+    said = {
+        name: [*map(WRAPPERS[at].format, np.roll(CITIES, at // 2))]
+        for at, name in enumerate("abcdef")
+    }
+    assert vote_and_warnings(pd.DataFrame(said), kind="texts")[0].nodes == (*said,)
