@@ -12,7 +12,8 @@ If the command was interrupted, run it again: it continues with the runs that ar
 you have changed the rules, it makes all runs again.
 
 PoQI is run with the profile experiments.  --profile and --reading add rows for another protocol;
---reading alone changes the profile paper.
+--reading alone changes the profile paper.  Missing answers would vote for the first class, so they
+need --profile experiments.
 """
 
 import argparse
@@ -27,7 +28,7 @@ from poqi.evaluating.asking import ask_models
 from poqi.evaluating.inputs import describe_reading
 from poqi.evaluating.paper_data_sets import TableSource, read_data_sets
 from poqi.evaluating.source import AnswerSource
-from poqi.evaluating.votes import warnings_about_missing_votes
+from poqi.evaluating.votes import describe_stand_ins, warnings_about_missing_votes, would_stand_in
 from poqi.experimenting.running import open_store
 from poqi.options.answers import add_source_options, read_source, spell_source
 from poqi.options.common import add_readings_options, whole_number_from
@@ -92,7 +93,7 @@ def run(arguments: argparse.Namespace) -> int:
     try:
         asked = ask_models(read_source(arguments), "paper tables", needs_truth=True)
         for data in read_data_sets(asked, arguments.papers_data_set):
-            _report_reading(data, variants)
+            _report_reading(data, variants, arguments.profile)
             source = data.evaluated
             design = design_of(source, variants, arguments.seeds, every_attack=arguments.all)
             store = open_store(source.ensemble, folder)
@@ -112,15 +113,27 @@ def run(arguments: argparse.Namespace) -> int:
     return Exit.OK
 
 
-def _report_reading(data: TableSource, variants: Mapping[str, Readings]) -> None:
-    """Say on stderr how a user's files were understood, so that stdout has only the tables."""
+def _report_reading(
+    data: TableSource, variants: Mapping[str, Readings], profile: str | None
+) -> None:
+    """Say on stderr how a user's files were understood, so that stdout has only the tables.
+
+    Raises:
+        CommandError: missing answers would vote in a profile that the user has not named.
+    """
     if data.reading is None:
         return
     if description := describe_reading(data.source, data.reading):
         print(f"{description}\n", file=sys.stderr)
     # The first variant is the paper's, which has no abstention.
     remedy = "give these outputs to poqi evaluate --profile hardened"
-    missing = warnings_about_missing_votes(data.reading, next(iter(variants.values())), remedy)
+    published = next(iter(variants.values()))
+    if profile != "experiments" and would_stand_in(data.reading, published):
+        raise CommandError(
+            f"{describe_stand_ins()}; to count them as missing, {remedy}; to let them vote, give "
+            "--profile experiments"
+        )
+    missing = warnings_about_missing_votes(data.reading, published, remedy)
     print_warnings("paper tables", [*data.warnings, *missing])
 
 

@@ -19,6 +19,21 @@ _MINUTE = 400_000
 """About a minute of simulation, in pairs of nodes times samples; each liar adds as many pairs."""
 
 
+def would_stand_in(reading: LoadedAnswers, readings: Readings, crashed: Sequence[int] = ()) -> bool:
+    """Return whether these rules would turn a missing answer of a running node into a vote."""
+    return readings.agree_on == "label" and bool(
+        np.delete(reading.answers.labels < 0, [*crashed], axis=0).any()
+    )
+
+
+def describe_stand_ins() -> str:
+    """Say why PoQI does not choose the published protocol for missing answers."""
+    return (
+        f"some answers are missing, and {name_published()} would count them as votes for the "
+        "first class"
+    )
+
+
 def warnings_about_missing_votes(
     reading: LoadedAnswers,
     readings: Readings,
@@ -30,11 +45,9 @@ def warnings_about_missing_votes(
     ``remedy`` says how the user's command gets a protocol that does.  The ``crashed`` nodes have
     no votes that could be missing.
     """
-    if readings.agree_on != "label":
-        return
     # Equal scores alone are worth no warning: the paper says what becomes of them.
     is_told = reading.answers.scores is None or reading.has_invalid_answers
-    if is_told and np.delete(reading.answers.labels < 0, [*crashed], axis=0).any():
+    if is_told and would_stand_in(reading, readings, crashed):
         yield (
             f"{name_published()} has no abstention, so missing answers count as votes for the "
             "first class, though a label that no model gave is left out; to count them as "

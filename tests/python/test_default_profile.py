@@ -80,3 +80,28 @@ def test_each_label_was_given_by_a_model(profile):
             assert np.array_equal(poqi.agree(scores, profile=profile).labels, labels)
             rows = poqi.experiment(scores, TRUE, methods=[profile], liars=[0]).rows
             assert rows[0].accuracy == pytest.approx(result.accuracy["poqi"])
+
+
+@pytest.mark.slow
+def test_a_reading_alone_lets_no_missing_answer_vote():
+    scores, change = with_gaps(SCORES, 0.2), {"quorum": "intersecting"}
+    votes = [[None if np.isnan(row[0]) else row.argmax() for row in own] for own in scores]
+    for answers in scores, votes, np.nan_to_num(scores):
+        with pytest.raises(ValueError, match="profile="):
+            poqi.evaluate(answers, TRUE, readings=change)
+    for profile in "paper", "hardened":
+        assert profile_of(poqi.evaluate(scores, TRUE, readings=change, profile=profile)) == profile
+    only_crashed = [*SCORES[:3], scores[3]]
+    assert poqi.evaluate(only_crashed, TRUE, readings=change, crashed_nodes=[3]).vote.crashed
+
+
+@pytest.mark.slow
+def test_the_papers_tables_take_missing_answers_only_for_their_own_profile(tmp_path, capsys):
+    for name, array in (*zip("abcd", with_gaps(SCORES, 0.2), strict=True), ("labels", TRUE)):
+        np.save(tmp_path / name, array[:20])
+    command = ["paper", "tables", "--seeds", "1", "--workers", "1", "--outputs", str(tmp_path)]
+    command += ["--output", str(tmp_path / "runs")]
+    for options in [], ["--profile", "paper"], ["--reading", "quorum=majority"]:
+        assert main([*command, *options]) == 2
+        assert "--profile experiments" in capsys.readouterr().err
+    assert main([*command, "--profile", "experiments"]) == 0
