@@ -1,5 +1,6 @@
 """Select by name which models take part and which lie; suggest names for typos."""
 
+from collections import Counter
 from collections.abc import Mapping, Sequence
 from difflib import get_close_matches
 from fnmatch import fnmatchcase
@@ -82,8 +83,9 @@ def choose_nodes(
         unused: the places of the files that are left out anyway, which ``unwanted`` may name too.
 
     Raises:
-        DataError: a pattern matches no name, or no model is left.
+        DataError: a pattern matches no name, a model is named twice, or none is left.
     """
+    _refuse_repeats(wanted or (), names, aliases)
     if unwanted is None:
         by_default = EXCLUDED_BY_DEFAULT if wanted is None else ()
         excluded = {name for name in names for pattern in by_default if _matches(name, pattern)}
@@ -103,6 +105,23 @@ def choose_nodes(
     if not nodes:
         raise RequestError(f"every node in {path} is left out: {', '.join(warnings or chosen)}")
     return nodes, warnings
+
+
+def _refuse_repeats(
+    wanted: Sequence[str], names: Sequence[str], aliases: Mapping[str, str] | None
+) -> None:
+    """Refuse a model that is named twice.  A pattern may cover it again, as in ``vgg16,*``."""
+    named = Counter(
+        name
+        for pattern in wanted
+        if pattern in names or wanted.count(pattern) > 1 or {*"*?["}.isdisjoint(pattern)
+        for name in matching(pattern, names, aliases)
+    )
+    if twice := [name for name, count in named.items() if count > 1]:
+        raise RequestError(
+            f"{spell_argument('nodes')} names {first_of(twice, 3)} twice, but a model can be only "
+            "one node; name it once"
+        )
 
 
 def _explain_default(names: Sequence[str]) -> str:
