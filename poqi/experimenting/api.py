@@ -8,7 +8,7 @@ from numpy.typing import ArrayLike
 
 from poqi.arguments.calls import call_from_python, warn_at_call
 from poqi.evaluating.given_truth import Truth
-from poqi.evaluating.source import AnswerOptions, build_source
+from poqi.evaluating.source import AnswerOptions, build_source, list_names
 from poqi.experimenting.preparation import conduct_experiment
 from poqi.experimenting.request import (
     DEFAULT_ATTACKS,
@@ -16,6 +16,7 @@ from poqi.experimenting.request import (
     ExperimentRequest,
     list_choices,
     list_items,
+    list_sizes,
 )
 from poqi.experimenting.worst_liars import spell_given_source
 from poqi_common.public_calls import public_call
@@ -42,6 +43,8 @@ def experiment(
     liars: GivenLiars | None = None,
     faults: int | None = None,
     seeds: int = 1,
+    vary: str | Iterable[str] = (),
+    sizes: int | Iterable[int] | None = None,
     store: str | Path | None = None,
     workers: int | None = None,
     simulate: bool = False,
@@ -75,7 +78,12 @@ def experiment(
             or number from 0: ``[0, 1, ["vgg11", "vgg16"]]``.  By default 0 to ``faults``.
         faults: f, the number of liars that the protocols tolerate and the trimmed mean drops; by
             default (N-1)/3, rounded down.
-        seeds: the number of runs of ``random``, ``equivocating`` and your attacks.
+        seeds: the number of runs of ``random``, ``equivocating`` and your attacks.  With several,
+            each interval and test is over seeds and samples.
+        vary: what each seed draws besides, so that all attacks are repeated: ``order``, that of the
+            samples, in which your functions then get them; ``liars``, which models lie; or both.
+        sizes: numbers of nodes, such as ``[4, 7]``.  The experiment is made for each, with the
+            first so many models, and with the default ``faults`` and ``liars`` of that size.
         store: the folder for finished runs; by default in PoQI's cache folder.
         workers: the number of processes; by default one for each core.
         simulate: as for :func:`poqi.evaluate`, in each run of a protocol.
@@ -111,6 +119,8 @@ def experiment(
             liars=None if liars is None else list_choices(liars),
             faults=faults,
             seeds=1 if seeds is None else seeds,
+            vary=list_names(vary) or (),
+            sizes=None if sizes is None else list_sizes(sizes),
             store=None if store is None else Path(store),
             workers=workers,
             simulate=bool(simulate),

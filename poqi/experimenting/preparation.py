@@ -1,7 +1,9 @@
 """The way from an experiment's request to its runs: the answers, f, the liars and the warnings."""
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
+from functools import cache, partial
 from itertools import filterfalse
 
 from poqi.evaluating.inputs import load_labelled_answers
@@ -11,7 +13,7 @@ from poqi.experimenting.certify_commands import CertifyCommands, prepare_command
 from poqi.experimenting.other_core import run_on_unchanged_rules
 from poqi.experimenting.request import ExperimentRequest
 from poqi.experimenting.running import CoreResults, check_protocol, run_methods
-from poqi.experimenting.summary import sum_up
+from poqi.experimenting.summary import join_cores, join_draws, join_sizes, sum_up
 from poqi.experimenting.worst_liars import advise_on_liars
 from poqi_common.arguments import spell_argument
 from poqi_common.errors import CommandError
@@ -25,6 +27,7 @@ from poqi_ensembles.experiments.caveats import (
     warn_of_repeated_samples,
 )
 from poqi_ensembles.experiments.design import Design, placements_of
+from poqi_ensembles.experiments.draws import ORDER, draw_for_seeds
 from poqi_ensembles.experiments.methods import (
     Ensemble,
     build_ensemble,
@@ -34,6 +37,7 @@ from poqi_ensembles.experiments.methods import (
 from poqi_ensembles.experiments.result import Experiment
 from poqi_ensembles.experiments.schedule import draw_lies
 from poqi_ensembles.kinds.outputs import LoadedAnswers
+from poqi_runner.errors import DataError
 from poqi_runner.voting.rules import Rules
 
 
@@ -53,40 +57,87 @@ def conduct_experiment(
     reading, warnings = load_labelled_answers(request.source, keeps_probabilities=True)
     ensemble = build_ensemble(reading.labelled_scores(), request.faults)
     ensemble = replace(ensemble, simulate=request.simulate or request.costs, costs=request.costs)
-    outputs = ensemble.outputs
-    design = design._replace(placements=place_liars(request, Voters.of(reading)))
+    experiments = {
+        size: (ensemble.of_first(size), design._replace(placements=placements))
+        for size, placements in place_liars(request, Voters.of(reading)).items()
+    }
+    for size, experiment in experiments.items():
+        with _naming_size(request, size):
+            warnings += _check_design(request, reading, *experiment)
+    warn = cache(warn)  # Sizes and draws would repeat each other's warnings.
+    for warning in warnings:
+        warn(warning)
+    commands = prepare_commands(request, design, source_options, ensemble.outputs.names)
+    results = {}
+    for size, experiment in experiments.items():
+        with _naming_size(request, size):
+            results[size] = _run_design(request, *experiment, warn, commands)
+    size, (largest, design) = experiments.popitem()
+    options = source_options if largest is ensemble else None  # They name all models.
+    if (advice := advise_on_liars(request, design, largest, options)) and len(results) > 1:
+        advice = f"N={size}: {advice}"
+    result = results[size] if request.sizes is None else join_sizes(results)
+    return reading, replace(result, advice=advice, label_match=reading.label_match)
+
+
+@contextmanager
+def _naming_size(request: ExperimentRequest, size: int) -> Iterator[None]:
+    """Let an error say at which of the sizes it has occurred."""
+    try:
+        yield
+    except (CommandError, DataError) as error:
+        if request.sizes is not None:
+            error.args = (f"at the size {size}: {error}",)
+        raise
+
+
+def _check_design(
+    request: ExperimentRequest, reading: LoadedAnswers, ensemble: Ensemble, design: Design
+) -> Iterator[str]:
+    """Refuse a protocol that these models cannot run, and yield the warnings before the runs."""
     most_liars = max(design.placements, key=len)
     for protocol in filter(None, map(find_protocol, design.methods)):
         if not protocol.unchanged:  # The other process checks those.
             check_protocol(protocol, ensemble)
-        warnings += warnings_about_missing_votes(
-            reading, protocol.readings, "use the method hardened"
-        )
-        warnings += protocol.make_rules(ensemble, most_liars).warnings(outputs.nodes)
-    warnings += warn_of_repeated_samples(reading)
-    warnings += warn_of_design(ensemble, design)
-    warnings += _warn_of_time(reading, ensemble, design)
-    for warning in dict.fromkeys(warnings):
-        warn(warning)
+        remedy = "use the method hardened"
+        yield from warnings_about_missing_votes(reading, protocol.readings, remedy)
+        yield from protocol.make_rules(ensemble, most_liars).warnings(ensemble.outputs.nodes)
+    yield from warn_of_repeated_samples(reading)
+    yield from warn_of_design(ensemble, design)
+    taking_part = replace(reading, sources=reading.sources[: ensemble.outputs.nodes])
+    yield from _warn_of_time(taking_part, ensemble, design, request.vary)
+
+
+def _run_design(
+    request: ExperimentRequest,
+    ensemble: Ensemble,
+    design: Design,
+    warn: Callable[[str], object],
+    commands: CertifyCommands,
+) -> Experiment:
     workers = request.workers or cores()
+    run = partial(_run_on_each_core, request, workers=workers, warn=warn, commands=commands)
     first_labels = decide_without_liars(ensemble, design)
-    commands = prepare_commands(request, design, source_options, outputs.names)
-    parts = _run_on_each_core(request, ensemble, design, workers, warn, commands)
-    result = sum_up(ensemble, design, parts)
+    if draws := [*draw_for_seeds(ensemble, design, request.vary)]:
+        results = join_draws(design, [(draw, run(*draw.apply(ensemble, design))) for draw in draws])
+    else:
+        results = run(ensemble, design)
     for warning in warn_of_memory(first_labels, decide_without_liars(ensemble, design)):
         warn(warning)
-    advice = advise_on_liars(request, design, ensemble, source_options)
-    return reading, replace(result, advice=advice, label_match=reading.label_match)
+    return sum_up(ensemble, design, results, request.vary, draws)
 
 
-def _warn_of_time(reading: LoadedAnswers, ensemble: Ensemble, design: Design) -> list[str]:
+def _warn_of_time(
+    reading: LoadedAnswers, ensemble: Ensemble, design: Design, vary: Sequence[str]
+) -> list[str]:
     """Return a warning if the simulations can take minutes, by the measure of ``poqi evaluate``."""
     slow = []
+    honest = design.seeds if ORDER in vary else 1
     for method in design.methods:
         if (protocol := find_protocol(method)) is None:
             continue
         simulated = [one for one in design.placements if not protocol.is_counted(ensemble, one)]
-        runs = sum(len(design.attackers) * design.seeds if liars else 1 for liars in simulated)
+        runs = sum(len(design.attackers) * design.seeds if one else honest for one in simulated)
         rules = protocol.make_rules(ensemble, max(simulated, key=len, default=()))
         samples = runs * ensemble.outputs.samples
         if any(warnings_about_long_simulation(reading, rules._replace(simulate=True), samples)):
@@ -107,10 +158,10 @@ def _run_on_each_core(
     workers: int,
     warn: Callable[[str], object],
     commands: CertifyCommands,
-) -> list[CoreResults]:
+) -> CoreResults:
     settings = request.store, workers, warn, commands
     if not any(map(is_unchanged, design.methods)):
-        return [run_methods(ensemble, design, *settings)]
+        return run_methods(ensemble, design, *settings)
     with temporary_folder() as scratch:
         design = draw_lies(ensemble, design, scratch)
         yours = design._replace(methods=[*filterfalse(is_unchanged, design.methods)])
@@ -119,20 +170,29 @@ def _run_on_each_core(
         unchanged = run_on_unchanged_rules(
             ensemble, others, *settings, named=request.unchanged, scratch=scratch
         )
-        return [unchanged, run_methods(ensemble, yours, *settings)]
+        return join_cores(unchanged, run_methods(ensemble, yours, *settings))
 
 
-def place_liars(request: ExperimentRequest, voters: Voters) -> list[tuple[int, ...]]:
-    """Return the choices of liars among these models.
+def place_liars(request: ExperimentRequest, voters: Voters) -> dict[int, list[tuple[int, ...]]]:
+    """Return each number of nodes -> the choices of liars among the first so many models.
 
     Raises:
-        CommandError, DataError: f or the liars do not fit them.
+        CommandError, DataError: a size, f or the liars do not fit these models.
     """
-    nodes = len(voters.names)
-    faults = Rules(faults=request.faults).assumed_faults(nodes)
-    if faults >= nodes:
+    models = len(voters.names)
+    if request.sizes and request.sizes[-1] > models:
         raise CommandError(
-            f"{spell_argument('faults')} must be from 0 to {nodes - 1}, not {faults}"
+            f"{spell_argument('sizes')} has {request.sizes[-1]}, but each node needs its own "
+            f"model, and the answers have {counted(models, 'model')}; add some, or stop at {models}"
         )
-    liars = range(faults + 1) if request.liars is None else request.liars
-    return placements_of(liars, voters.names, voters.aliases)
+    placements = {}
+    for nodes in request.sizes or [models]:
+        with _naming_size(request, nodes):
+            faults = Rules(faults=request.faults).assumed_faults(nodes)
+            if faults >= nodes:
+                raise CommandError(
+                    f"{spell_argument('faults')} must be from 0 to {nodes - 1}, not {faults}"
+                )
+            liars = range(faults + 1) if request.liars is None else request.liars
+            placements[nodes] = placements_of(liars, voters.names[:nodes], voters.aliases)
+    return placements

@@ -21,6 +21,7 @@ from poqi_common.core_edits import name_with_edits
 from poqi_common.errors import CommandError
 from poqi_core.readings import PROFILES
 from poqi_ensembles.experiments.design import Design, Titled, as_list, attackers_of, methods_of
+from poqi_ensembles.experiments.draws import LIARS, ORDER, VARIABLES
 from poqi_ensembles.experiments.inside import UNCHANGED, inside
 from poqi_ensembles.experiments.methods import AnyMethod, find_protocol, is_unchanged
 
@@ -40,6 +41,8 @@ class ExperimentRequest:
         liars: as :func:`list_choices` returns them; None for 0 to f liars.
         faults: f, the number of liars that the protocols tolerate; None for the default.
         seeds: the number of runs of an attack that draws lots.
+        vary: what each seed draws besides: ``order``, ``liars`` or both.
+        sizes: as :func:`list_sizes` returns them; None for one experiment with all models.
         store: the folder for finished runs; None for PoQI's cache folder.
         workers: the number of processes; None for one for each core.
         simulate: True to let each node of a protocol take every step.
@@ -54,6 +57,8 @@ class ExperimentRequest:
     liars: tuple[object, ...] | None = None
     faults: int | None = None
     seeds: int = 1
+    vary: tuple[str, ...] = ()
+    sizes: tuple[int, ...] | None = None
     store: Path | None = None
     workers: int | None = None
     simulate: bool = False
@@ -69,10 +74,28 @@ class ExperimentRequest:
         object.__setattr__(self, "faults", check_optional_integer("faults", self.faults, 0))
         object.__setattr__(self, "seeds", check_integer("seeds", self.seeds, 1, MOST_SEEDS))
         object.__setattr__(self, "workers", check_workers(self.workers))
+        self._check_vary()
+        object.__setattr__(self, "vary", tuple(one for one in VARIABLES if one in self.vary))
         for items, check in (self.methods, methods_of), (self.attacks, attackers_of):
             outside_files = [item for item in items if not _find_function(item)]
             if outside_files or not items:
                 check(outside_files)
+
+    def _check_vary(self) -> None:
+        vary = spell_argument("vary")
+        for given in self.vary:
+            if given not in VARIABLES:
+                raise CommandError(f"{vary} takes {ORDER}, {LIARS} or both, not {given!r:.80}")
+        if self.vary and self.seeds == 1:
+            raise CommandError(
+                f"{vary} draws anew for each seed, but there is only one; add "
+                f"{spell_argument('seeds', 5)}"
+            )
+        if LIARS in self.vary and any(isinstance(one, tuple) and one for one in self.liars or ()):
+            raise CommandError(
+                f"{spell_argument('liars')} names models, but {vary} draws which ones lie; give "
+                f"only their number, such as {spell_argument('liars', 2)}"
+            )
 
     def load_design(self) -> Design:
         """Run each Python file once, and return the design; its liars need the models' names.
@@ -124,6 +147,18 @@ def list_choices(given: object) -> tuple[object, ...]:
     return tuple(
         tuple(as_list(choice)) if isinstance(choice, Iterable) else choice for choice in choices
     )
+
+
+def list_sizes(given: object) -> tuple[int, ...]:
+    """Return one or several numbers of nodes in rising order.
+
+    Raises:
+        CommandError: there is none, or one is no such number.
+    """
+    sizes = {check_integer("sizes", size, 1) for size in as_list(unwrap_scalar(given))}
+    if not sizes:
+        raise CommandError(f"{spell_argument('sizes')} needs at least one number of nodes")
+    return tuple(sorted(sizes))
 
 
 def split_profile(file: str) -> tuple[str | None, str]:

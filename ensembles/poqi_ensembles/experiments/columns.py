@@ -28,7 +28,6 @@ class Block(NamedTuple):
 
 def format_accuracies(rows: Sequence[ExperimentRow]) -> Block:
     """Return the accuracies, with what explains a loss, and the certified bounds."""
-    has_seeds = any(row.varies == "seeds" for row in rows)
     lacks_labels = any(row.no_label for row in rows)
     head = ["accuracy", "95 % interval", *["no label"] * lacks_labels, "differ", "certified"]
     figures = [
@@ -38,11 +37,10 @@ def format_accuracies(rows: Sequence[ExperimentRow]) -> Block:
             *[percent(row.no_label or 0.0, 2)] * lacks_labels,
             percent(row.differ, 2),
             "" if row.certified is None else percent_at_least(row.certified, 2),
-            *[row.varies] * has_seeds,
         ]
         for row in rows
     ]
-    return Block(rows, [*head, *["varies"] * has_seeds], figures, state_assumptions(rows))
+    return Block(rows, head, figures, state_assumptions(rows))
 
 
 def format_differences(rows: Sequence[ExperimentRow]) -> Block | None:

@@ -31,12 +31,14 @@ class Design(NamedTuple):
     Attributes:
         placements: the choices of liars, each with their numbers in ascending order.
         seeds: how often a run is made if its attack has seeds.
+        first_seed: the number of the first of them.
     """
 
     methods: Sequence[AnyMethod]
     attackers: Sequence[Attacker]
     placements: Sequence[tuple[int, ...]]
     seeds: int
+    first_seed: int = 0
 
 
 class Titled(NamedTuple):

@@ -1,9 +1,10 @@
 """The figure of an experiment: accuracy against liars, with a panel for each attack.
 
-If the costs were measured, a last panel has accuracy against bytes.
+If the costs were measured, a last panel has accuracy against bytes.  With several numbers of nodes,
+N, the panels have accuracy against N, and the last one bytes against N.
 
-Each method has a marker of its own, so that the figure can be printed in grey.  All bars are
-intervals over the samples, also where the table has one over the seeds.
+Each method has a marker of its own, so that the figure can be printed in grey.  The bars are the
+table's intervals.
 
 The figure is dark on white, with sizes that suit a paper.  Of matplotlib's style it takes only the
 typeface, since colours and sizes from there can hide a method, or push the labels out.
@@ -12,7 +13,7 @@ typeface, since colours and sizes from there can hide a method, or push the labe
 import io
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager
-from itertools import groupby
+from itertools import chain, groupby
 from math import ceil, floor, log10, nan
 from operator import attrgetter
 from textwrap import fill
@@ -23,8 +24,13 @@ import numpy as np
 from poqi_common.errors import install_hint
 from poqi_common.file_kinds import MARK
 from poqi_common.words import counted
-from poqi_ensembles.experiments.rows import ExperimentRow, has_costs, state_assumptions
-from poqi_runner.voting.significance import interval_over_samples
+from poqi_ensembles.experiments.rows import (
+    ExperimentRow,
+    has_costs,
+    has_sizes,
+    name_varied,
+    state_assumptions,
+)
 
 if TYPE_CHECKING:
     from matplotlib.axes import Axes
@@ -83,6 +89,13 @@ _ROOM_FOR_ARROWS = 0.175
 """The share of its range by which a panel with arrows grows at the bottom."""
 
 
+type _Panel = tuple[str, list[ExperimentRow]]
+"""The title of a panel, and its rows."""
+
+type _Place = Callable[[ExperimentRow], int]
+"""Where a row stands along the axis of its panel."""
+
+
 class _Style(NamedTuple):
     colour: str
     marker: str
@@ -112,7 +125,7 @@ class _Style(NamedTuple):
         return line
 
 
-def draw(rows: Sequence[ExperimentRow], samples: int) -> Figure:
+def draw(rows: Sequence[ExperimentRow]) -> Figure:
     """Draw the figure, without the global state of pyplot.
 
     Raises:
@@ -124,10 +137,11 @@ def draw(rows: Sequence[ExperimentRow], samples: int) -> Figure:
     except ModuleNotFoundError as error:
         raise ModuleNotFoundError(NEEDS_MATPLOTLIB, name=error.name) from None
 
-    attacks = list(dict.fromkeys(row.attack for row in rows))
+    is_sweep = has_sizes(rows)
+    groups = _group_by_liars(rows) if is_sweep else _group_by_attack(rows)
     methods = list(dict.fromkeys(row.title for row in rows))
-    styles = _choose_styles(methods, are_joined=_are_numbered(rows))
-    panels = len(attacks) + has_costs(rows)
+    styles = _choose_styles(methods, are_joined=is_sweep or _are_numbered(rows))
+    panels = len(groups) + has_costs(rows)
     lines = ceil(panels / _PANELS_IN_A_ROW)
     columns = ceil(panels / lines)
     width = _WIDTH if columns > 1 else _WIDTH / 2
@@ -137,18 +151,19 @@ def draw(rows: Sequence[ExperimentRow], samples: int) -> Figure:
         # If the user saves the figure, her style's savefig.facecolor replaces its own colour.
         paper = patches.Rectangle((0, 0), 1, 1, color="white", zorder=-1, in_layout=False)
         figure.add_artist(paper)
-        for number, attack in enumerate(attacks):
+        for number, (title, panel) in enumerate(groups):
             axes = figure.add_subplot(lines, columns, number + 1)
-            panel = [row for row in rows if row.attack == attack]
-            places = _label_liars(axes, panel, room)
-            _draw_panel(axes, panel, samples, styles, places)
-            axes.set_title(_wrap(attack, room), fontsize=_FONT_SIZE)
-        if has_costs(rows):
-            _draw_costs(figure.add_subplot(lines, columns, panels), rows, samples, styles, room)
+            place = _label_sizes(axes, panel, room) if is_sweep else _label_liars(axes, panel, room)
+            _draw_panel(axes, panel, styles, place)
+            axes.set_title(_wrap(title, room), fontsize=_FONT_SIZE)
+        if has_costs(rows) and is_sweep:
+            _draw_bytes(figure.add_subplot(lines, columns, panels), *groups[0], styles, room)
+        elif has_costs(rows):
+            _draw_costs(figure.add_subplot(lines, columns, panels), rows, styles, room)
         for axes in figure.axes[::columns]:
-            axes.set_ylabel("accuracy in %")
-        notes = [_name_numbered_liars(rows), *state_assumptions(rows)]
-        legend_lines = _add_legend(figure, styles, notes, width)
+            axes.set_ylabel(axes.get_ylabel() or "accuracy in %")
+        notes = [_describe_liars(rows), *state_assumptions(rows)]
+        legend_lines = _add_legend(figure, styles, notes, name_varied(rows), width)
         label_lines = max(map(_count_label_lines, figure.axes))
         figure.set_figheight(
             lines * (_PANEL_HEIGHT + _LINE_HEIGHT * (label_lines - 2)) + _LINE_HEIGHT * legend_lines
@@ -163,13 +178,52 @@ def _use_own_style() -> AbstractContextManager[None]:
     return style.context(["default", typeface, _SETTINGS])
 
 
+def _group_by_attack(rows: Sequence[ExperimentRow]) -> list[_Panel]:
+    attacks = dict.fromkeys(row.attack for row in rows)
+    return [(attack, [row for row in rows if row.attack == attack]) for attack in attacks]
+
+
+def _group_by_liars(rows: Sequence[ExperimentRow]) -> list[_Panel]:
+    """Return a panel for each attack and choice of liars that all sizes have.
+
+    If the liars go up to an f that grows with N, one more panel has the most of each size.
+    """
+    panels: list[_Panel] = []
+    for number, (attack, own) in enumerate(_group_by_attack(rows)):
+        # For each size, the rows of each choice; all sizes have their choices in one order.
+        sizes = [
+            [[*choice] for _, choice in groupby(size, attrgetter("faulty_nodes"))]
+            for _, size in groupby(own, attrgetter("nodes"))
+        ]
+        choices = [*zip(*sizes, strict=False)]
+        if len({*map(len, sizes)}) > 1:
+            choices.append((*(size[-1] for size in sizes),))
+        for choice in choices:
+            panel = [*chain(*choice)]
+            numbers = [size[0].liars for size in choice]
+            if len({*numbers}) > 1:
+                panels.append((f"{attack}, {'/'.join(map(str, numbers))} liars", panel))
+            elif numbers[0]:
+                names = {row.name_liars() for row in panel}
+                liars = names.pop() if len(names) == 1 else counted(numbers[0], "liar")
+                panels.append((f"{attack}, {liars}", panel))
+            elif number == 0:  # Without liars all attacks are alike.
+                panels.append(("no liars", panel))
+    return panels
+
+
 def _are_numbered(rows: Sequence[ExperimentRow]) -> bool:
     """Return whether the axis has numbers of liars.  If two choices have one, it has names."""
     return len({row.liars for row in rows}) == len({row.faulty_nodes for row in rows})
 
 
-def _name_numbered_liars(rows: Sequence[ExperimentRow]) -> str:
-    """Say which models the numbers on the axis stand for; nothing if the axis names them."""
+def _describe_liars(rows: Sequence[ExperimentRow]) -> str:
+    """Say which models the numbers of liars stand for; nothing if the axis names them."""
+    if any(row.has_drawn_liars for row in rows):
+        return "Each seed draws the liars."
+    if has_sizes(rows):
+        has_liars = any(row.liars for row in rows)
+        return "The first N models take part." + " Unless named, the last ones lie." * has_liars
     if not _are_numbered(rows):
         return ""
     parts = []
@@ -196,19 +250,31 @@ def _choose_styles(methods: Sequence[str], *, are_joined: bool) -> dict[str, _St
     }
 
 
-def _label_liars(axes: Axes, rows: Sequence[ExperimentRow], room: float) -> dict[str, int]:
-    """Label the axis of the liars, ``room`` inches long; return each ``faulty_nodes`` -> place."""
+def _label_numbers(axes: Axes, numbers: Sequence[int], room: float) -> None:
+    """Mark those of the rising ``numbers`` that have room on an axis."""
+    least_gap = (numbers[-1] - numbers[0] + 1) * 1.5 * _measure(str(numbers[-1])) / room
+    ticks = [numbers[0]]
+    for number in numbers[1:]:
+        if number - ticks[-1] >= least_gap:
+            ticks.append(number)
+    axes.set_xticks(ticks, list(map(str, ticks)))
+
+
+def _label_sizes(axes: Axes, rows: Sequence[ExperimentRow], room: float) -> _Place:
+    """Label the axis of N, ``room`` inches long."""
+    sizes = sorted({row.nodes or 0 for row in rows})
+    axes.set_xlabel("nodes, N")
+    _label_numbers(axes, sizes, room)
+    axes.set_xlim(sizes[0] - 0.6, sizes[-1] + 0.6)
+    return lambda row: row.nodes or 0
+
+
+def _label_liars(axes: Axes, rows: Sequence[ExperimentRow], room: float) -> _Place:
+    """Label the axis of the liars, ``room`` inches long."""
     places = {row.faulty_nodes: row.liars for row in sorted(rows, key=lambda row: row.liars)}
     axes.set_xlabel("liars")
     if _are_numbered(rows):
-        # Of many numbers, only some have room.
-        numbers = list(places.values())
-        least_gap = (numbers[-1] - numbers[0] + 1) * 1.5 * _measure(str(numbers[-1])) / room
-        ticks = numbers[:1]
-        for number in numbers[1:]:
-            if number - ticks[-1] >= least_gap:
-                ticks.append(number)
-        axes.set_xticks(ticks, list(map(str, ticks)))
+        _label_numbers(axes, [*places.values()], room)
     else:
         places = {names: place for place, names in enumerate(places)}
         labels = [(names or "0").replace(", ", "\n") for names in places]
@@ -220,24 +286,19 @@ def _label_liars(axes: Axes, rows: Sequence[ExperimentRow], room: float) -> dict
             axes.set_xticks(range(len(places)), labels, rotation=90)
     margin = 0.4 if _are_numbered(rows) else 0.5
     axes.set_xlim(min(places.values()) - margin, max(places.values()) + margin)
-    return places
+    return lambda row: places[row.faulty_nodes]
 
 
 def _draw_panel(
-    axes: Axes,
-    rows: Sequence[ExperimentRow],
-    samples: int,
-    styles: dict[str, _Style],
-    places: dict[str, int],
+    axes: Axes, rows: Sequence[ExperimentRow], styles: dict[str, _Style], place_of: _Place
 ) -> None:
-    bottom, top = _choose_range(rows, samples)
+    bottom, top = _choose_range(rows)
     margin = 0.05 * (top - bottom)
     axes.set_ylim(bottom - margin, top + margin)
     for method, style in styles.items():
-        points = [row for row in rows if row.title == method]
-        points.sort(key=lambda row: places[row.faulty_nodes])
-        at = [places[row.faulty_nodes] + style.shift for row in points]
-        bars = np.reshape([_compute_bar(row, samples) for row in points], (-1, 2))
+        points = sorted((row for row in rows if row.title == method), key=place_of)
+        at = [place_of(row) + style.shift for row in points]
+        bars = np.reshape([_compute_bar(row) for row in points], (-1, 2))
         axes.vlines(at, bars[:, 0], bars[:, 1], color=style.colour, linewidth=0.8)
         axes.add_line(style.make_line(at, [100 * row.accuracy for row in points])).set_label(method)
         if all(row.certified is None for row in points):
@@ -254,12 +315,22 @@ def _draw_panel(
     _finish_panel(axes)
 
 
+def _draw_bytes(
+    axes: Axes, title: str, rows: Sequence[ExperimentRow], styles: dict[str, _Style], room: float
+) -> None:
+    """Draw the bytes against N, for the rows of the panel with this ``title``."""
+    place_of = _label_sizes(axes, rows, room)
+    for method, style in styles.items():
+        points = [row for row in rows if row.title == method]
+        at = [place_of(row) + style.shift for row in points]
+        axes.add_line(style.make_line(at, [row.bytes or 0.0 for row in points])).set_label(method)
+    axes.set_title(_wrap(f"cost: {title}", room), fontsize=_FONT_SIZE)
+    _finish_panel(axes)
+    _label_bytes(axes, "y", [row.bytes or 0.0 for row in rows])
+
+
 def _draw_costs(
-    axes: Axes,
-    rows: Sequence[ExperimentRow],
-    samples: int,
-    styles: dict[str, _Style],
-    room: float,
+    axes: Axes, rows: Sequence[ExperimentRow], styles: dict[str, _Style], room: float
 ) -> None:
     """Draw a mark for each row; lines lead from the fewest liars to the most of each attack."""
     fewest = min(row.liars for row in rows)
@@ -267,7 +338,7 @@ def _draw_costs(
         points, style = sorted(group, key=lambda row: row.liars), styles[method]
         at = np.array([row.bytes for row in points], float)
         accuracies = np.array([100 * row.accuracy for row in points])
-        bars = np.reshape([_compute_bar(row, samples) for row in points], (-1, 2))
+        bars = np.reshape([_compute_bar(row) for row in points], (-1, 2))
         axes.vlines(at, bars[:, 0], bars[:, 1], color=style.colour, linewidth=0.4)
         line = axes.add_line(style.make_line(at.tolist(), accuracies.tolist()))
         line.set(linewidth=0.6, markersize=0.55 * line.get_markersize(), label=method)
@@ -277,24 +348,28 @@ def _draw_costs(
     has_more = any(row.liars > fewest for row in rows)
     title = "cost (small: more liars)" if has_more else "cost"
     axes.set_title(_wrap(title, room), fontsize=_FONT_SIZE)
-    _label_bytes(axes, [row.bytes or 0.0 for row in rows])
+    _label_bytes(axes, "x", [row.bytes or 0.0 for row in rows])
     _finish_panel(axes)
 
 
-def _label_bytes(axes: Axes, sizes: Sequence[float]) -> None:
-    """Give the axis whole powers of ten at its ends, and 0 only if a method sends nothing."""
+def _label_bytes(axes: Axes, name: str, sizes: Sequence[float]) -> None:
+    """Give the axis x or y powers of ten at its ends, and 0 only if a method sends nothing."""
     from matplotlib.ticker import EngFormatter, NullFormatter
 
     positive = [size for size in sizes if size] or [1.0]
     powers = range(floor(log10(min(positive))), ceil(log10(max(positive))) + 1)
     ticks = [10.0**power for power in powers]
-    axes.set_xscale("symlog", linthresh=ticks[0] / 2, subs=range(2, 10))
-    axes.set_xlim(0.7 * ticks[0] if all(sizes) else -ticks[0] / 8, 1.4 * ticks[-1])
-    axes.set_xticks([0.0] * (not all(sizes)) + ticks)
-    axes.xaxis.set_major_formatter(EngFormatter(sep=""))
-    axes.xaxis.set_minor_formatter(NullFormatter())
-    axes.xaxis.get_minor_ticks()
-    axes.set_xlabel("bytes for a sample")
+    axis, set_scale, set_limits = {
+        "x": (axes.xaxis, axes.set_xscale, axes.set_xlim),
+        "y": (axes.yaxis, axes.set_yscale, axes.set_ylim),
+    }[name]
+    set_scale("symlog", linthresh=ticks[0] / 2, subs=range(2, 10))
+    set_limits(0.7 * ticks[0] if all(sizes) else -ticks[0] / 8, 1.4 * ticks[-1])
+    axis.set_ticks([0.0] * (not all(sizes)) + ticks)
+    axis.set_major_formatter(EngFormatter(sep=""))
+    axis.set_minor_formatter(NullFormatter())
+    axis.get_minor_ticks()
+    axis.set_label_text("bytes for a sample")
 
 
 def _finish_panel(axes: Axes) -> None:
@@ -306,14 +381,13 @@ def _finish_panel(axes: Axes) -> None:
     axes.yaxis.get_major_ticks()
 
 
-def _compute_bar(row: ExperimentRow, samples: int) -> tuple[float, float]:
-    low, high = interval_over_samples(row.accuracy, samples)
-    return 100 * low, 100 * high
+def _compute_bar(row: ExperimentRow) -> tuple[float, float]:
+    return 100 * row.low, 100 * row.high
 
 
-def _choose_range(rows: Sequence[ExperimentRow], samples: int) -> tuple[float, float]:
+def _choose_range(rows: Sequence[ExperimentRow]) -> tuple[float, float]:
     """Return the range of a panel: all bars, and the bounds that leave these enough room."""
-    bars = [_compute_bar(row, samples) for row in rows]
+    bars = [_compute_bar(row) for row in rows]
     bottom = min(low for low, _ in bars)
     top = max(high for _, high in bars)
     deepest = top - _DEEPEST * (top - bottom)
@@ -326,7 +400,7 @@ def _choose_range(rows: Sequence[ExperimentRow], samples: int) -> tuple[float, f
 
 
 def _add_legend(
-    figure: Figure, styles: dict[str, _Style], notes: Sequence[str], width: float
+    figure: Figure, styles: dict[str, _Style], notes: Sequence[str], varied: str, width: float
 ) -> int:
     """Add the legend below the panels, with the ``notes`` as its title; return its lines."""
     from matplotlib.lines import Line2D
@@ -340,7 +414,7 @@ def _add_legend(
         arrow = Line2D([], [], color="0.4", marker=centred, ms=8, mew=0.7, linestyle="none")
         entries.append((_BELOW, arrow))
     bar = Line2D([], [], color="0.4", marker="|", ms=9, mew=0.8, linestyle="none")
-    entries.append(("95 % CI over samples", bar))
+    entries.append((f"95 % CI over {varied}", bar))
     labels = [_wrap(label, _WIDTH / 2 - _LEGEND_HANDLE - 0.1) for label, _ in entries]
     columns = max(1, int(width / (_LEGEND_HANDLE + max(map(_measure, labels)))))
     handles = [handle for _, handle in entries]

@@ -1,7 +1,7 @@
 """The methods of an experiment: protocols, rules of scores, and rules inside a protocol."""
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import cached_property
 from typing import NamedTuple
 
@@ -22,6 +22,7 @@ from poqi_ensembles.kinds.outputs import LabelledScores
 from poqi_runner.arrays import row_slices, zeros
 from poqi_runner.voting.accuracy_weights import AccuracyWeights
 from poqi_runner.voting.baselines import Baselines
+from poqi_runner.voting.crowd import is_crowd
 from poqi_runner.voting.rules import Rules
 from poqi_runner.voting.tally import Integers
 from poqi_runner.voting.weights import Floats
@@ -55,13 +56,27 @@ class Ensemble:
         """What a user's function gets.  Rescaling would change a rule that takes the top score."""
         return self.outputs.vectors if self.rounded_scores is None else self.rounded_scores
 
+    def of_first(self, nodes: int) -> Ensemble:
+        """Return the ensemble of the first so many models."""
+        outputs, rounded = self.outputs, self.rounded_scores
+        if nodes == outputs.nodes:
+            return self
+        outputs = outputs._replace(
+            names=outputs.names[:nodes],
+            vectors=outputs.vectors[:nodes],
+            votes=outputs.votes[:nodes],
+            is_crowd=outputs.is_crowd and is_crowd(outputs.votes[:nodes]),
+        )
+        rounded = None if rounded is None else rounded[:nodes]
+        return replace(self, outputs=outputs, rounded_scores=rounded)
+
     @cached_property
     def baselines(self) -> Baselines:
         """The baselines, with the weights and the f that ``poqi evaluate`` gives them."""
         outputs = self.outputs
         weights = AccuracyWeights(outputs.votes, outputs.truth)
-        is_crowd = outputs.is_crowd and outputs.are_votes
-        return Baselines(weights, self.given_faults if is_crowd else self.faults, outputs.are_votes)
+        faults = self.given_faults if outputs.is_crowd and outputs.are_votes else self.faults
+        return Baselines(weights, faults, outputs.are_votes)
 
 
 def build_ensemble(outputs: LabelledScores, faults: int | None) -> Ensemble:

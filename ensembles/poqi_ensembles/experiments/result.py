@@ -1,5 +1,6 @@
 """Class ``Experiment``, the result of :func:`poqi.experiment`: rows that can be shown and saved."""
 
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from importlib.util import find_spec
 from math import nan
@@ -11,12 +12,13 @@ from poqi_common.core_edits import describe_edits
 from poqi_common.errors import install_hint
 from poqi_common.output import KnowsInputs, save_result
 from poqi_common.terminal import fitted
-from poqi_common.words import counted, joined, percent
+from poqi_common.words import joined, percent
 from poqi_ensembles.agreement.export import TABLES, Results, format_of, serialized
 from poqi_ensembles.experiments.columns import explain_unfinished
 from poqi_ensembles.experiments.figure import FIGURES, NEEDS_MATPLOTLIB, draw, rendered
+from poqi_ensembles.experiments.measurement import Measurement
 from poqi_ensembles.experiments.rows import ExperimentRow, has_costs, state_assumptions
-from poqi_ensembles.experiments.schedule import Runs
+from poqi_ensembles.experiments.setup_notes import describe_interval, describe_setup, describe_test
 from poqi_ensembles.experiments.table import as_html, as_latex, as_markdown, as_text
 from poqi_ensembles.reading.label_match import LabelMatch
 from poqi_runner.simulation.message_size import NUMBER, SCORE, SIGNATURE
@@ -40,11 +42,12 @@ class Experiment(KnowsInputs):
 
     Attributes:
         rows: the rows of :meth:`to_frame`, as named tuples.
-        nodes: the names of the models.
+        nodes: the names of the models; with ``sizes``, those of the largest, as for ``faults``.
         samples: the number of samples.
         faults: f, the number of liars for which quorums and the trimmed mean are made.
         runs: ``(method, attack, numbers of the liars)`` -> a result for each seed.  Its ``right``
             counts the honest nodes that get each sample right, and ``by_node`` has their accuracy.
+            Drawn liars are given by how many they are, and with ``sizes`` a key ends with N.
         caveats: the last of the :attr:`notes`, which say what the figures do not show.
         edited_rules: the places in ``poqi_core`` that were edited; empty if none were.
         advice: the note that says how to find the worst liars; empty if no model lies.
@@ -55,21 +58,21 @@ class Experiment(KnowsInputs):
     nodes: tuple[str, ...]
     samples: int
     faults: int
-    runs: Runs
+    runs: Mapping[tuple[object, ...], Sequence[Measurement]]
     caveats: tuple[str, ...] = ()
     edited_rules: tuple[str, ...] = ()
     advice: str = ""
     label_match: LabelMatch | None = None
 
     def to_frame(self, package: str = "pandas") -> "DataFrame":  # noqa: UP037
-        """Return a table with a row for each attack, number of liars and method.
+        """Return a table with a row for each size, attack, number of liars and method.
 
         Its columns are ``method``, ``attack``, ``liars``, ``accuracy``, ``low``, ``high``,
         ``varies``, ``differ``, ``certified``, ``difference``, ``p_value``, ``seeds``,
-        ``faulty_nodes``, ``assumption``, ``rules``, ``no_label``, ``stuck``, ``difference_low``
-        and ``difference_high``.  The costs ``messages``, ``bytes`` and ``delays``, each also with
-        ``_p99``, and ``unfinished`` are empty without ``costs=True``.
-        ``docs/guide/experiments.md`` explains them.
+        ``faulty_nodes``, ``assumption``, ``rules``, ``no_label``, ``stuck``, ``difference_low``,
+        ``difference_high``, ``nodes``, ``faults`` and ``drawn``.  The costs ``messages``, ``bytes``
+        and ``delays``, each also with ``_p99``, and ``unfinished`` are empty without
+        ``costs=True``.  ``docs/guide/experiments.md`` explains them.
 
         Args:
             package: ``pandas`` or ``polars``.
@@ -97,7 +100,7 @@ class Experiment(KnowsInputs):
 
     def figure(self) -> "Figure":  # noqa: UP037
         """Return the figure as matplotlib's object, which you can change before you save it."""
-        return draw(self.rows, self.samples)
+        return draw(self.rows)
 
     def save(self, path: str | Path, *, overwrite: bool = False) -> None:
         """Write the table or the figure to a file.
@@ -125,15 +128,9 @@ class Experiment(KnowsInputs):
 
         A command that one of them suggests follows it on a line of its own.
         """
-        choices = dict.fromkeys(row.faulty_nodes for row in self.rows if row.liars)
-        seeds = max(row.seeds for row in self.rows)
-        interval = "over the samples (Wilson)"
-        if any(row.varies == "seeds" for row in self.rows):
-            interval = f"over what varies: the samples (Wilson), or {seeds} seeds (Student)"
         notes = [
-            f"In % of {counted(self.samples, 'sample')}; {counted(len(self.nodes), 'model')}, with "
-            f"thresholds for f={self.faults}. Liars: {'; '.join(choices) or 'none'}.",
-            f"accuracy: the mean over the honest nodes. Its interval is {interval}.",
+            *describe_setup(self.rows, self.samples, len(self.nodes), self.faults),
+            describe_interval(self.rows),
             *self._explain_missing_labels(),
             "differ: samples on which honest nodes have different labels.",
             "certified: samples that stay right whatever these liars do; empty without a "
@@ -141,11 +138,7 @@ class Experiment(KnowsInputs):
             *state_assumptions(self.rows),
         ]
         if any(row.p_value is not None for row in self.rows):
-            notes.append(
-                f"difference: the accuracy minus that of {self.rows[0].title}. Its interval "
-                "(Bonett and Price) and its exact test p are paired, over the samples, and not "
-                "corrected for the number of rows."
-            )
+            notes.append(describe_test(self.rows))
         if has_costs(self.rows):
             notes.append(
                 f"Costs: for one sample, with the 99th percentile p99. Only what honest nodes send "

@@ -8,19 +8,27 @@ from typing import NamedTuple
 import numpy as np
 
 from poqi_common.core_edits import EDITED, name_with_edits
-from poqi_common.words import joined
+from poqi_common.words import counted, joined
 from poqi_ensembles.experiments.design import Design, one_line
+from poqi_ensembles.experiments.draws import LIARS
 from poqi_ensembles.experiments.measurement import Measurement
 from poqi_ensembles.experiments.methods import AnyMethod, BaselineMethod, find_protocol
 from poqi_ensembles.experiments.schedule import Runs
 from poqi_ensembles.findings.premises import LIES_ARE_PROBABILITIES, ROUNDS_ARE_KEPT
 from poqi_runner.simulation.costs import sum_up
 from poqi_runner.voting.significance import (
+    interval_of_accuracy,
     interval_of_difference,
-    interval_over_samples,
-    interval_over_seeds,
+    p_of_difference,
     paired_test,
 )
+from poqi_runner.voting.weights import Floats
+
+SAMPLES, SEEDS_AND_SAMPLES = "samples", "seeds and samples"
+"""What the intervals are over, in an experiment with one seed and with several."""
+
+BETWEEN_SEEDS = "; "
+"""What separates the liars of one seed from those of the next."""
 
 type CertifiedShares = Mapping[tuple[str, tuple[int, ...]], float]
 """``(title of a method, liars)`` -> the share of samples that stay right, if that is certified."""
@@ -36,13 +44,14 @@ class ExperimentRow(NamedTuple):
         accuracy: the mean over the honest nodes and the seeds; an undecided sample is wrong.
         low: the lower end of the 95 % interval of the accuracy.
         high: its upper end.
-        varies: what the interval is over, ``samples`` or ``seeds``.
+        varies: what the intervals and the test are over, ``samples`` or ``seeds and samples``.
         differ: the samples for which two honest nodes have different labels.
         certified: the samples that stay right whatever these liars do; None without a certificate.
         difference: the accuracy minus that of the first method; None for that method.
-        p_value: of the exact paired test of this difference, over the samples.
+        p_value: of the paired test of this difference, which is exact if there is one seed.
         seeds: the number of runs.
-        faulty_nodes: the names of the liars, with commas between them.
+        faulty_nodes: the names of the liars, with commas between them; if they are drawn, those of
+            each seed, with semicolons between the seeds.
         assumption: what the method's certificate needs; empty if it needs nothing but these liars.
         rules: ``shipped`` or ``edited``: what the method's protocol runs; empty if it has none.
         no_label: the samples without a common label: an honest node has none, or two differ.
@@ -57,6 +66,9 @@ class ExperimentRow(NamedTuple):
             samples that all finish; None if there is no such sample.
         delays_p99: its 99th percentile over all samples; None if more than 1 % are unfinished.
         unfinished: the samples that an honest node never finishes, so that their delay is infinite.
+        nodes: the number of nodes, N.
+        faults: the f of the method's protocol; without one, that of the trimmed mean.
+        drawn: what each seed draws beside the lies, such as ``order, liars``.
     """
 
     method: str
@@ -85,11 +97,25 @@ class ExperimentRow(NamedTuple):
     delays: float | None = None
     delays_p99: int | None = None
     unfinished: float | None = None
+    nodes: int | None = None
+    faults: int | None = None
+    drawn: str = ""
 
     @property
     def title(self) -> str:
         """The method as tables and figures name it, such as ``paper (edited)``."""
         return name_with_edits(self.method, self.rules == EDITED)
+
+    @property
+    def has_drawn_liars(self) -> bool:
+        """True if each seed has liars of its own."""
+        return bool(self.liars) and LIARS in self.drawn
+
+    def name_liars(self) -> str:
+        """Return the liars for a heading, such as ``2 liars: vgg11, vgg16``."""
+        if self.has_drawn_liars:
+            return counted(self.liars, "drawn liar")
+        return f"{counted(self.liars, 'liar')}: {self.faulty_nodes}" if self.liars else "no liars"
 
 
 def rows_of(
@@ -99,13 +125,7 @@ def rows_of(
     first = design.methods[0].title
     for attacker, liars, method in product(design.attackers, design.placements, design.methods):
         own = runs[method.title, attacker.title, liars]
-        accuracies = [run.accuracy for run in own]
-        # Seeds that all give one figure would make an interval of no width.
-        varies = "seeds" if len({*accuracies}) > 1 else "samples"
-        if varies == "seeds":
-            low, high = interval_over_seeds(accuracies)
-        else:
-            low, high = interval_over_samples(accuracies[0], len(own[0].right))
+        low, high = interval_of_accuracy(_stack_shares(own))
         bound = certified.get((method.title, liars))
         assumption = "" if bound is None else _assumption_of(method)
         if assumption == LIES_ARE_PROBABILITIES and any(run.has_large_lies for run in own):
@@ -114,16 +134,16 @@ def rows_of(
             method=method.title,
             attack=attacker.title,
             liars=len(liars),
-            accuracy=mean(accuracies),
+            accuracy=mean(run.accuracy for run in own),
             low=low,
             high=high,
-            varies=varies,
+            varies=SAMPLES if design.seeds == 1 else SEEDS_AND_SAMPLES,
             differ=mean(run.differ for run in own),
             certified=bound,
             difference=None,
             p_value=None,
             seeds=len(own),
-            faulty_nodes=", ".join(one_line(names[node]) for node in liars),
+            faulty_nodes=name_models(liars, names),
             assumption=assumption,
             no_label=mean(run.no_label or 0.0 for run in own),
             stuck=mean(run.stuck or 0.0 for run in own),
@@ -131,6 +151,16 @@ def rows_of(
         if method.title != first:
             row = _with_comparison(row, own, runs[first, attacker.title, liars])
         yield _with_costs(row, own)
+
+
+def name_models(numbers: Sequence[int], names: Sequence[str]) -> str:
+    """Return the names of some models, with commas between them."""
+    return ", ".join(one_line(names[number]) for number in numbers)
+
+
+def _stack_shares(runs: Sequence[Measurement]) -> Floats:
+    """Return the share of the honest nodes that are right, of shape (seeds, samples)."""
+    return np.stack([run.right / len(run.by_node) for run in runs])
 
 
 def _assumption_of(method: AnyMethod) -> str:
@@ -145,6 +175,16 @@ def has_costs(rows: Sequence[ExperimentRow]) -> bool:
     return any(row.messages is not None for row in rows)
 
 
+def has_sizes(rows: Sequence[ExperimentRow]) -> bool:
+    """Return whether the experiment has several numbers of nodes."""
+    return len({row.nodes for row in rows}) > 1
+
+
+def name_varied(rows: Sequence[ExperimentRow]) -> str:
+    """Return what the intervals are over.  In a result of an old release, the rows can differ."""
+    return " or ".join(sorted({row.varies for row in rows}))
+
+
 def state_assumptions(rows: Sequence[ExperimentRow]) -> list[str]:
     """Return a sentence for each assumption of a certificate, to be printed with the figures."""
     titles: dict[str, dict[str, None]] = {}
@@ -157,14 +197,16 @@ def state_assumptions(rows: Sequence[ExperimentRow]) -> list[str]:
 def _with_comparison(
     row: ExperimentRow, own: Sequence[Measurement], first: Sequence[Measurement]
 ) -> ExperimentRow:
-    # All nodes and seeds see the same sample, so only the samples are independent.
-    ours, theirs = (np.asarray(sum(run.right for run in runs)) for runs in (own, first))
-    low, high = interval_of_difference((ours - theirs) / (len(own) * len(own[0].by_node)))
+    differences = _stack_shares(own) - _stack_shares(first)
+    low, high = interval_of_difference(differences)
+    is_exact = row.varies == SAMPLES
     return row._replace(
         difference=row.accuracy - mean(run.accuracy for run in first),
         difference_low=low,
         difference_high=high,
-        p_value=paired_test(ours, theirs),
+        p_value=(
+            paired_test(own[0].right, first[0].right) if is_exact else p_of_difference(differences)
+        ),
     )
 
 

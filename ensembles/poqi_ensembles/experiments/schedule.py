@@ -120,8 +120,9 @@ def _all_settings(design: Design) -> Iterator[RunSetting]:
 def _settings(design: Design, attacker: Attacker, liars: tuple[int, ...]) -> list[RunSetting]:
     if not liars:
         return [_HONEST]
-    seeds = design.seeds if attacker.has_seeds else 1
-    return [RunSetting(attacker, liars, seed) for seed in range(seeds)]
+    if not attacker.has_seeds:
+        return [RunSetting(attacker, liars, 0)]
+    return [RunSetting(attacker, liars, design.first_seed + seed) for seed in range(design.seeds)]
 
 
 def _jobs(setting: RunSetting, methods: Sequence[AnyMethod]) -> list[_Job]:

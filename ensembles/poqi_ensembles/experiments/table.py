@@ -15,7 +15,7 @@ from tabulate import tabulate
 
 from poqi_common.file_kinds import MARK
 from poqi_common.terminal import columns, fits_screen, fitted
-from poqi_common.words import counted, listed
+from poqi_common.words import listed
 from poqi_ensembles.experiments.columns import (
     Block,
     format_accuracies,
@@ -23,7 +23,7 @@ from poqi_ensembles.experiments.columns import (
     format_differences,
 )
 from poqi_ensembles.experiments.latex import escape_latex
-from poqi_ensembles.experiments.rows import ExperimentRow
+from poqi_ensembles.experiments.rows import ExperimentRow, has_sizes
 
 _PAGE = 64
 _TITLE_ON_PAGE = 20
@@ -154,12 +154,16 @@ def _table(rows: Sequence[ExperimentRow], form: str, escaped: Callable[[str], st
     """Return the table with a column for the attack, and one for the liars."""
     blocks = _list_blocks(rows)
     head = [title for block in blocks for title in block.head]
-    lines = [["attack", "liars", "method", *head]]
+    has_nodes = has_sizes(rows)
+    keys = [*["N", "f"] * has_nodes, "attack", "liars", "method"]
+    lines = [[*keys, *head]]
     for place, row in enumerate(rows):
         cells = [cell for block in blocks for cell in block.figures[place]]
-        liars = f"{row.liars}: {row.faulty_nodes}" if row.liars else "0"
-        lines.append([row.attack, liars, row.title, *cells])
-    alignment = ["left"] * 3 + ["right"] * len(head)
+        names = "drawn" if row.has_drawn_liars else row.faulty_nodes
+        liars = f"{row.liars}: {names}" if row.liars else "0"
+        size = [str(row.nodes), str(row.faults)] * has_nodes
+        lines.append([*size, row.attack, liars, row.title, *cells])
+    alignment = ["left"] * len(keys) + ["right"] * len(head)
     head, *lines = [list(map(escaped, line)) for line in lines]
     return str(tabulate(lines, head, form, disable_numparse=True, colalign=alignment))
 
@@ -169,11 +173,11 @@ def _list_blocks(rows: Sequence[ExperimentRow]) -> list[Block]:
 
 
 def _group(rows: Sequence[ExperimentRow]) -> Iterator[tuple[str, Iterator[int]]]:
-    """Yield a heading for each attack and choice of liars, with the places of its rows."""
+    """Yield a heading for each size, attack and choice of liars, with the places of its rows."""
+    has_nodes = has_sizes(rows)
 
     def name(place: int) -> str:
         row = rows[place]
-        liars = f"{counted(row.liars, 'liar')}: {row.faulty_nodes}" if row.liars else "no liars"
-        return f"{row.attack}, {liars}"
+        return f"N={row.nodes}, " * has_nodes + f"{row.attack}, {row.name_liars()}"
 
     return groupby(range(len(rows)), name)

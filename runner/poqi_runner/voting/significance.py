@@ -1,8 +1,16 @@
-"""How far an accuracy can be trusted: its 95 % interval, and how it compares with another."""
+"""How far an accuracy can be trusted: its 95 % interval, and how it compares with another.
 
-from collections.abc import Sequence
-from math import pi, sqrt, tan
-from statistics import NormalDist, mean, stdev
+Runs with several seeds on the same samples are a two-way layout with random effects.  The margin
+over the samples and Student's margin over the seeds are squared and added (the method of variance
+estimates recovery, MOVER), and the residual, which is in both, counts once.  Each margin keeps its
+own quantile: with Satterthwaite's common one, two seeds cover the truth only 88 times in 100.
+"""
+
+from collections.abc import Callable
+from functools import lru_cache
+from math import hypot, pi, sqrt, tan
+from statistics import NormalDist
+from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import ArrayLike
@@ -15,7 +23,7 @@ SIGNIFICANCE = 0.05
 _Z = NormalDist().inv_cdf(1 - SIGNIFICANCE / 2)
 
 
-def interval_over_samples(share: float, samples: int) -> tuple[float, float]:
+def interval_over_samples(share: float, samples: float) -> tuple[float, float]:
     """Return Wilson's 95 % interval of a share.
 
     If a sample can be partly right, as at some of the nodes, the interval errs on the wide side.
@@ -28,31 +36,98 @@ def interval_over_samples(share: float, samples: int) -> tuple[float, float]:
     return max(0.0, min(low, share)), min(1.0, max(high, share))
 
 
-def interval_over_seeds(shares: Sequence[float]) -> tuple[float, float]:
-    """Return Student's 95 % interval for the mean of at least two shares."""
-    radius = _t_quantile(len(shares) - 1) * stdev(shares) / sqrt(len(shares))
-    return max(0.0, mean(shares) - radius), min(1.0, mean(shares) + radius)
+def interval_of_accuracy(right: Floats) -> tuple[float, float]:
+    """Return the 95 % interval for the mean of shares, of shape (seeds, samples).
+
+    Over the samples it is Wilson's, for their effective number: where seeds differ on a sample,
+    their mean is surer than one run.
+    """
+    share = float(right.mean())
+    # A sample that all seeds miss, and one that none does, stand for those too rare to be seen.
+    padded = np.hstack([right, np.tile([0, 1], (len(right), 1))])
+    gain = float(padded.var(axis=1).mean() / padded.mean(axis=0).var())
+    low, high = interval_over_samples(share, gain * right.shape[1])
+    seeds = _SeedSpread.of(right).margin(SIGNIFICANCE)
+    low, high = share - hypot(share - low, seeds), share + hypot(high - share, seeds)
+    return max(0.0, low), min(1.0, high)
 
 
 def interval_of_difference(differences: Floats) -> tuple[float, float]:
-    """Return the 95 % interval for the mean of paired differences, each from -1 to 1.
+    """Return the 95 % interval for the mean of paired differences, of shape (seeds, samples).
 
-    It is Wald's interval after two samples are added, one in favour of each side (Bonett and Price,
-    Adjusted Wald confidence interval for a difference of binomial proportions based on paired data,
-    2012).  So it keeps its coverage, and a width, if the two sides hardly ever differ.
+    Over the samples it is Wald's interval after two are added, one in favour of each side (Bonett
+    and Price, Adjusted Wald confidence interval for a difference of binomial proportions based on
+    paired data, 2012).  So it keeps its coverage, and a width, if the two sides hardly ever differ.
     """
-    adjusted = np.append(differences, [-1, 1])
-    radius = _Z * float(adjusted.std()) / sqrt(len(adjusted))
-    centre = float(adjusted.mean())
-    return max(-1.0, centre - radius), min(1.0, centre + radius)
+    centre, margin = _estimate_difference(differences)
+    return max(-1.0, centre - margin(SIGNIFICANCE)), min(1.0, centre + margin(SIGNIFICANCE))
 
 
-def _t_quantile(freedom: int) -> float:
-    """Return the number that the size of Student's t exceeds in 5 % of the cases."""
+def p_of_difference(differences: Floats) -> float:
+    """Return the significance at which :func:`interval_of_difference` would end at 0."""
+    centre, margin = _estimate_difference(differences)
+    low, high = -300.0, 0.0  # Powers of ten.
+    for _ in range(50):
+        middle = (low + high) / 2
+        low, high = (low, middle) if margin(10**middle) < abs(centre) else (middle, high)
+    return float(10**high)
+
+
+def _estimate_difference(differences: Floats) -> tuple[float, Callable[[float], float]]:
+    """Return the centre of the interval, and its margin as a function of the significance."""
+    adjusted = np.append(differences.mean(axis=0), [-1, 1])
+    error, seeds = float(adjusted.std()) / sqrt(len(adjusted)), _SeedSpread.of(differences)
+    return float(adjusted.mean()), lambda p: hypot(_z_quantile(p) * error, seeds.margin(p))
+
+
+class _SeedSpread(NamedTuple):
+    """Two mean squares of the analysis of variance, divided by the number of cells.
+
+    Attributes:
+        freedom: the number of seeds, less one.
+        between: that of the seeds.
+        residual: that of seeds times samples, which the spread of the samples contains too.
+    """
+
+    freedom: int
+    between: float
+    residual: float
+
+    @classmethod
+    def of(cls, cells: Floats) -> _SeedSpread:
+        seeds, samples = cells.shape
+        if seeds == 1:
+            return cls(0, 0.0, 0.0)
+        shifted = cells - cells[0]  # Equal seeds then give exactly 0.
+        by_seed = shifted.mean(axis=1, keepdims=True)
+        residual = (shifted - by_seed).var(axis=0, ddof=1).sum() / max(1, samples - 1)
+        return cls(seeds - 1, float(by_seed.var(ddof=1)) / seeds, float(residual) / cells.size)
+
+    def margin(self, significance: float) -> float:
+        """Return Student's margin over the seeds, less what that over the samples has already."""
+        if not self.between:
+            return 0.0
+        t, z = _t_quantile(self.freedom, significance), _z_quantile(significance)
+        return sqrt(max(0.0, t**2 * self.between - z**2 * self.residual))
+
+
+def _z_quantile(chance: float) -> float:
+    """Return the number that the size of a standard normal one exceeds with this chance."""
+    return -NormalDist().inv_cdf(chance / 2)
+
+
+def _t_quantile(freedom: int, chance: float) -> float:
+    """Return the number that the size of Student's t exceeds with this chance."""
+    return sqrt(freedom) * tan(np.interp(chance, *_tabulate_tails(freedom)))
+
+
+@lru_cache(maxsize=1)
+def _tabulate_tails(freedom: int) -> tuple[Floats, Floats]:
+    """Return rising chances, and the angles that are exceeded with them."""
     # With t = sqrt(freedom) * tan(angle), the angle has the density cos(angle) ** (freedom - 1).
-    angles = np.linspace(0, pi / 2, 20_001)
+    angles = np.linspace(pi / 2, 0, 20_001)
     mass = np.cumsum(np.cos((angles[:-1] + angles[1:]) / 2) ** (freedom - 1))
-    return sqrt(freedom) * tan(np.interp(1 - SIGNIFICANCE, mass / mass[-1], angles[1:]))
+    return np.append(0, mass / mass[-1]), angles
 
 
 def paired_test(first: ArrayLike, second: ArrayLike) -> float:

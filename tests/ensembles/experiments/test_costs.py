@@ -227,7 +227,7 @@ def test_nodes_that_differ_have_no_common_label(experiment) -> None:
 
 def test_the_interval_of_a_difference_is_over_the_samples_of_all_nodes_and_seeds(experiment):
     found = experiment(methods=["mean", "majority"], attacks="random", seeds=3)
-    first, second = (np.mean([run.right / 3 for run in own], 0) for own in found.runs.values())
+    first, second = (np.array([run.right / 3 for run in own]) for own in found.runs.values())
     row = found.rows[1]
     assert row.difference == pytest.approx((second - first).mean())
     expected = interval_of_difference(second - first)

@@ -1,7 +1,6 @@
 """The figures of ``poqi.experiment``, beside an enumeration, ``poqi evaluate`` and ``certify``."""
 
 import json
-import re
 from functools import partial
 from itertools import product
 
@@ -188,7 +187,7 @@ def test_seeds_repeat_a_function_that_draws_lots(experiment) -> None:
         return sent[-1]
 
     found = experiment(methods=["mean", "median"], attacks=noise, seeds=4)
-    assert (len(sent), found.rows[0].seeds, found.rows[0].varies) == (4, 4, "seeds")
+    assert (len(sent), found.rows[0].seeds) == (4, 4)
 
 
 @pytest.mark.slow
@@ -206,7 +205,7 @@ def test_a_note_says_that_a_function_gets_only_one_hot_lies(experiment) -> None:
 
 
 @pytest.mark.slow
-def test_seeds_vary_only_where_they_change_the_figure(experiment) -> None:
+def test_with_several_seeds_all_rows_have_one_kind_of_interval(experiment) -> None:
     class Steady(Colluding):
         pass
 
@@ -214,17 +213,14 @@ def test_seeds_vary_only_where_they_change_the_figure(experiment) -> None:
         pass
 
     found = experiment(attacks=["random", Erratic, Steady, "colluding", "adaptive"], seeds=3)
-    assert [(row.varies, row.seeds) for row in found.rows] == [
-        *[("seeds", 3)] * 2,
-        ("samples", 3),
-        *[("samples", 1)] * 2,
-    ]
+    assert [row.seeds for row in found.rows] == [3, 3, 3, 1, 1]
+    assert {row.varies for row in found.rows} == {"seeds and samples"}
+    assert found.rows[2][3:6] == pytest.approx(found.rows[3][3:6]), "equal runs add nothing"
     shares = [run.accuracy for run in found.runs["majority", "random", (3,)]]
     row = found.rows[0]
     assert row.accuracy == found.rows[1].accuracy == pytest.approx(np.mean(shares))
-    assert row.low == pytest.approx(stats.t.interval(0.95, 2, row.accuracy, stats.sem(shares))[0])
+    assert row.low < stats.t.interval(0.95, 2, row.accuracy, stats.sem(shares))[0]
     assert "3 seeds" in repr(found)
-    assert re.search(r"^method .* varies$", repr(found), re.M)
 
 
 def test_each_honest_node_applies_a_function_to_what_it_has_received(drawn, experiment) -> None:

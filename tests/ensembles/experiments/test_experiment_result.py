@@ -13,8 +13,8 @@ from poqi_ensembles.experiments.table import as_text
 
 HONEST = ExperimentRow("mean", "flip", 0, 0.75, 0.5, 1.0, "samples", 0.0, None, None, None, 1, "")
 LYING = HONEST._replace(
-    method="own", liars=1, varies="seeds", difference=0.0, p_value=1.0, seeds=5, faulty_nodes="d"
-)
+    method="own", liars=1, difference=0.0, p_value=1.0, seeds=5, faulty_nodes="d"
+)._replace(varies="seeds and samples")
 
 
 def result_with(*rows):
@@ -22,11 +22,12 @@ def result_with(*rows):
 
 
 def test_the_notes_name_liars_seeds_and_a_test_only_if_a_row_has_them():
-    plain, full = result_with(HONEST).notes, result_with(HONEST, LYING).notes
+    plain = result_with(HONEST).notes
+    full = result_with(HONEST._replace(varies=LYING.varies), LYING).notes
     assert plain[0] == "In % of 8 samples; 4 models, with thresholds for f=1. Liars: none."
     assert plain[1].endswith("is over the samples (Wilson).")
     assert full[0].endswith("Liars: d.")
-    assert full[1].endswith("the samples (Wilson), or 5 seeds (Student).")
+    assert "over 5 seeds and the samples" in full[1]
     assert full[-1].startswith("difference: the accuracy minus that of mean.")
     assert plain[2:] == full[2:-1]
 
@@ -41,7 +42,7 @@ def test_the_ending_selects_the_format(name, part, tmp_path):
 
 def test_a_figure_is_drawn_for_the_ending_of_a_picture(tmp_path, monkeypatch):
     monkeypatch.setattr(result, "rendered", lambda figure, ending: ending.encode())
-    monkeypatch.setattr(result, "draw", lambda rows, samples: None)
+    monkeypatch.setattr(result, "draw", lambda rows: None)
     result_with(HONEST).save(tmp_path / "figure.SVG")
     assert (tmp_path / "figure.SVG").read_text() == ".svg"
 

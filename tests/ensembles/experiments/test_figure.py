@@ -11,19 +11,17 @@ from matplotlib.image import imread
 from numpy.testing import assert_allclose
 
 from poqi_ensembles.experiments import figure as drawing
+from poqi_ensembles.experiments.figure import draw
 from poqi_ensembles.experiments.rows import ExperimentRow
+from poqi_runner.voting.significance import interval_over_samples
 
 BARS = "95 % CI over samples"
 
 
 def row(method="mean", attack="random", liars=(), accuracy=0.5, certified=None):
-    low, high = accuracy - 0.1, accuracy + 0.2
+    low, high = interval_over_samples(accuracy, 100)
     figures = accuracy, low, high, "samples", 0, certified, None, None, 1
     return ExperimentRow(method, attack, len(liars), *figures, ", ".join(liars))
-
-
-def draw(rows):
-    return drawing.draw(rows, samples=100)
 
 
 def texts_of(artists):
@@ -36,7 +34,7 @@ def test_a_panel_has_the_accuracies_intervals_and_bounds_side_by_side():
         [
             row("mean", liars="ab", accuracy=0.3),
             row("mean", accuracy=0.7, certified=0.6),
-            row("median", liars="ab", accuracy=0.4),
+            row("median", liars="ab", accuracy=0.4)._replace(low=0.3, high=0.6),
         ]
     )
     (axes,) = figure.axes
@@ -44,8 +42,7 @@ def test_a_panel_has_the_accuracies_intervals_and_bounds_side_by_side():
     assert_allclose(mean.get_xydata(), [[-0.035, 70], [1.965, 30]])
     assert_allclose(median.get_xydata(), [[2.035, 40]])
     assert_allclose(bound.get_ydata(), [60, np.nan])
-    # Wilson's interval for 40 of 100, whatever the row's own interval is over.
-    assert_allclose(axes.collections[1].get_segments(), [[[2.035, 30.94], [2.035, 49.80]]], 1e-3)
+    assert_allclose(axes.collections[1].get_segments(), [[[2.035, 30], [2.035, 60]]])
     assert_allclose(axes.get_xlim(), [-0.4, 2.4])
     assert ([*axes.get_xticks()], texts_of(axes.get_xticklabels())) == ([0, 2], ["0", "2"])
     assert texts_of(figure.legends[0].texts) == ["mean", "median", "certified bound", BARS]

@@ -10,10 +10,11 @@ from scipy import stats
 
 import poqi
 from poqi_runner.voting.significance import (
+    interval_of_accuracy,
     interval_of_difference,
     interval_over_samples,
-    interval_over_seeds,
     p_as_text,
+    p_of_difference,
     paired_test,
 )
 
@@ -33,7 +34,7 @@ def test_the_interval_of_a_difference_has_the_formula_of_bonett_and_price() -> N
     radius = stats.norm.ppf(0.975) * np.sqrt((up + down - (up - down) ** 2) / (samples + 2))
     differences = np.repeat([1.0, -1.0, 0.0], [gained, lost, samples - gained - lost])
     expected = up - down - radius, up - down + radius
-    assert interval_of_difference(differences) == pytest.approx(expected)
+    assert interval_of_difference(differences[np.newaxis]) == pytest.approx(expected)
 
 
 @pytest.mark.slow
@@ -51,7 +52,7 @@ def test_the_interval_of_a_difference_covers_the_true_one(samples: int, chances:
     true = sum(value * chance for value, chance in chances.items())
     weights = [*chances.values(), 1 - sum(chances.values())]
     drawn = np.random.default_rng(0).choice([*chances, 0.0], (2000, samples), p=weights)
-    low, high = np.transpose([*map(interval_of_difference, drawn)])
+    low, high = np.transpose([*map(interval_of_difference, drawn[:, np.newaxis])])
     assert np.mean((low <= true) & (true <= high)) >= 0.94
     assert ((low <= drawn.mean(axis=1)) & (drawn.mean(axis=1) <= high)).all()
     # An interval from -1 to 1 would cover it too.
@@ -59,11 +60,63 @@ def test_the_interval_of_a_difference_covers_the_true_one(samples: int, chances:
 
 
 @pytest.mark.parametrize("seeds", [2, 3, 10, 200])
-def test_the_interval_over_seeds_is_students(seeds: int) -> None:
-    shares = np.random.default_rng(seeds).uniform(0.5, 0.52, seeds)
-    expected = stats.t.interval(0.95, seeds - 1, shares.mean(), stats.sem(shares))
-    assert interval_over_seeds(shares.tolist()) == pytest.approx(expected, abs=1e-6)
-    assert interval_over_seeds([0.1, 0.9]) == (0, 1)
+def test_seeds_add_students_margin_to_wilsons(seeds: int) -> None:
+    random = np.random.default_rng(seeds)
+    cells = random.uniform(0.4, 0.42, (seeds, 1)) + random.choice([-0.3, 0.3], 5000)
+    shares = cells.mean(axis=1)
+    mean, margin = shares.mean(), stats.t.ppf(0.975, seeds - 1) * stats.sem(shares)
+    low, high = interval_over_samples(mean, 5000)
+    expected = mean - np.hypot(mean - low, margin), mean + np.hypot(high - mean, margin)
+    assert interval_of_accuracy(cells) == pytest.approx(expected)
+    assert interval_of_accuracy(np.array([[0.1], [0.9]])) == (0, 1)
+
+
+def test_equal_seeds_add_nothing() -> None:
+    one = np.random.default_rng(0).choice([0, 1 / 3, 1], (1, 50))
+    for function in interval_of_accuracy, interval_of_difference, p_of_difference:
+        assert function(np.repeat(one, 3, axis=0)) == pytest.approx(function(one), 1e-9, 0)
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("seeds", "spread", "redrawn"),
+    [(2, 0.08, 0.1), (5, 0.08, 0.1), (5, 0.015, 0.1), (5, 0.0, 0.1), (5, 0.0, 1.0)],
+    ids=["much, two seeds", "much", "little", "not at all", "only as noise"],
+)
+def test_intervals_cover_the_truth_however_much_seeds_matter(seeds, spread, redrawn) -> None:
+    random, samples, trials = np.random.default_rng(0), 400, 1000
+    found = []
+    for _ in range(trials):
+        # A sample is as hard in each run, unless it is redrawn.  A seed shifts a whole run.
+        own = random.random((seeds, samples))
+        hardness = np.where(random.random(own.shape) < redrawn, own, random.random(samples))
+        right = 1.0 * (hardness < 0.7 + spread * random.standard_normal((seeds, 1)))
+        gains = right - ((hardness > 0.1) & (hardness < 0.75))
+        accuracy = right.mean(), *interval_of_accuracy(right)
+        found.append([accuracy, (gains.mean(), *interval_of_difference(gains))])
+    for true, (mean, low, high) in zip((0.7, 0.05), np.transpose(found, (1, 2, 0)), strict=True):
+        assert np.mean((low <= true) & (true <= high)) >= 0.935
+        # No wider than Student's interval for one who knew the real spread.
+        assert np.mean(high - low) / 2 < 1.2 * stats.t.ppf(0.975, seeds - 1) * mean.std()
+
+
+@pytest.mark.slow
+def test_p_is_below_5_per_cent_just_if_the_interval_excludes_0() -> None:
+    random, verdicts = np.random.default_rng(0), []
+    for seeds in random.integers(1, 7, 150):
+        chances = 0.6 + random.choice([0, 0.05]) * random.standard_normal((seeds, 1))
+        gains = 2.0 * (random.random((seeds, 60)) < chances) - 1
+        low, high = interval_of_difference(gains)
+        verdicts.append(p_of_difference(gains) < 0.05)
+        assert verdicts[-1] == (low > 0 or high < 0)
+    assert 20 < sum(verdicts) < 130
+    assert p_of_difference(np.zeros((3, 9))) == 1
+
+
+def test_where_only_seeds_vary_p_is_that_of_students_test() -> None:
+    gains = np.array([0.1, 0.3, 0.2, 0.25])
+    p_value = p_of_difference(np.outer(gains, np.ones(100_000)))
+    assert p_value == pytest.approx(stats.ttest_1samp(gains, 0).pvalue, 1e-3)
 
 
 @pytest.mark.parametrize(("wins", "losses"), [(82, 41), (0, 6), (5, 5), (1, 0), (30_000, 30_900)])
