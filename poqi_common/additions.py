@@ -49,6 +49,9 @@ _COLUMNS = {
         "liars|seeds": _COUNT,
         "accuracy|low|high|differ|certified|difference|p_value": _NUMBER,
         "no_label|stuck|unfinished|difference_(low|high)|(messages|bytes|delays)(_p99)?": _NUMBER,
+        "poqi_version": r"\d+\.\d+\.\d+\S*",
+        "options": r"\{.*\}",
+        "(data|rules)_digest": "(sha256:[0-9a-f]+)?",
     },
     FileKind.TABLE_OF_A_HISTORY: {
         "model|(agreed_)?(label|number)|time": _TEXT,

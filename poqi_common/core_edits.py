@@ -93,6 +93,20 @@ def digest_edits(agree_on: str | None = None) -> str:
     return digest_text(repr(own)) if own else ""
 
 
+def digest_running_edits() -> str:
+    """Return :func:`digest_edits`, but let it cover what is replaced in memory too.
+
+    That counts by its bytecode, so the digest then depends on the version of Python.
+    """
+    shipped, in_memory = read_shipped_digests(), Fingerprint(lambda _: True)
+    for place, digest in once_in_a_call(_compare_core).items():
+        file, _, part = place.partition(":")
+        is_in_text = digest not in ("", shipped[file]["syntax"].get(part))
+        if not is_in_text and (module := _import_file(file)):
+            in_memory.add_module(module)
+    return digest_text(digest_edits() + in_memory.digest) if in_memory.objects else digest_edits()
+
+
 def has_edited_outcome_file() -> bool:
     """Return whether an edit is in a file that computes labels from evidence."""
     return any(edit.partition(":")[0] in _OUTCOME_FILES for edit in edited_rules())

@@ -16,6 +16,9 @@ from typing import BinaryIO
 MARK = "Created by PoQI"
 """Marker in every trace, certificate, page and picture that PoQI writes."""
 
+MADE_WITH = "Made with PoQI"
+"""The first words of the text in which a file of an experiment says what has made it."""
+
 AGREED_LABELS = ("agreed_label", "decided_by")
 """Columns that follow the names of the samples in a table of agreed labels."""
 
@@ -240,7 +243,11 @@ def _kind_of_png(content: bytes) -> FileKind:
     """Return the kind of a picture, unless it has a chunk that another program has added."""
     others = [chunk for chunk in _list_chunks(content) if chunk[:4] not in (b"IHDR", b"IDAT")]
     mark, drawn = f"tEXtSoftware\0{MARK}".encode(), FileKind.DRAWING_OF_A_RUN
+    described = f"tEXtDescription\0{MADE_WITH} ".encode()
     match others:
+        case [first, second, third, b"IEND"] if first == mark:
+            if second.startswith(described) and third.startswith(b"pHYs"):
+                return FileKind.FIGURE_OF_AN_EXPERIMENT
         case [first, b"IEND"] if first == mark:
             return drawn | FileKind.PICTURE_OF_A_VOTE
         case [first, second, b"IEND"] if first == mark:

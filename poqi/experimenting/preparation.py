@@ -11,6 +11,7 @@ from poqi.evaluating.voters import Voters
 from poqi.evaluating.votes import warnings_about_long_simulation, warnings_about_missing_votes
 from poqi.experimenting.certify_commands import CertifyCommands, prepare_commands
 from poqi.experimenting.other_core import run_on_unchanged_rules
+from poqi.experimenting.provenance import record_provenance
 from poqi.experimenting.request import ExperimentRequest
 from poqi.experimenting.running import CoreResults, check_protocol, run_methods
 from poqi.experimenting.summary import join_cores, join_draws, join_sizes, sum_up
@@ -55,7 +56,9 @@ def conduct_experiment(
         CommandError, DataError: the answers do not fit the request, or a user's code fails.
     """
     reading, warnings = load_labelled_answers(request.source, keeps_probabilities=True)
-    ensemble = build_ensemble(reading.labelled_scores(), request.faults)
+    outputs = reading.labelled_scores()
+    provenance = record_provenance(request, design, outputs)
+    ensemble = build_ensemble(outputs, request.faults)
     ensemble = replace(ensemble, simulate=request.simulate or request.costs, costs=request.costs)
     experiments = {
         size: (ensemble.of_first(size), design._replace(placements=placements))
@@ -77,7 +80,8 @@ def conduct_experiment(
     if (advice := advise_on_liars(request, design, largest, options)) and len(results) > 1:
         advice = f"N={size}: {advice}"
     result = results[size] if request.sizes is None else join_sizes(results)
-    return reading, replace(result, advice=advice, label_match=reading.label_match)
+    match = reading.label_match
+    return reading, replace(result, advice=advice, label_match=match, provenance=provenance)
 
 
 @contextmanager

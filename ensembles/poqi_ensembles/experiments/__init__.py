@@ -8,5 +8,5 @@
 - :mod:`.measurement`: one run.  :mod:`.schedule` makes all runs, and :mod:`.store` keeps them.
 - :mod:`.rows`: the statistics, and :mod:`.caveats`: what they do not show.
 - :mod:`.table` (with :mod:`.columns` and :mod:`.latex`), :mod:`.figure` and :mod:`.result` show
-  them.
+  them, and each file states its :mod:`.provenance`.
 """

@@ -468,13 +468,18 @@ def _wrap_until(text: str, widths: range, fits: Callable[[str], bool]) -> str:
     return next(filter(fits, (fill(text, width, break_on_hyphens=False) for width in widths)), text)
 
 
-def rendered(figure: Figure, ending: str) -> bytes:
-    """Return a figure as a file with one of the endings :data:`FIGURES`, without a date."""
+def rendered(figure: Figure, ending: str, description: str = "") -> bytes:
+    """Return a figure as a file with one of the endings :data:`FIGURES`, without a date.
+
+    The ``description`` goes into its metadata.
+    """
     metadata: dict[str, dict[str, str | None]] = {
         ".pdf": {"CreationDate": None},
         ".svg": {"Date": None},
         ".png": {"Software": MARK},
     }
+    if description:
+        metadata[ending]["Subject" if ending == ".pdf" else "Description"] = description
     stream = io.BytesIO()
     with _use_own_style():
         figure.savefig(stream, format=ending[1:], dpi=200, metadata=metadata[ending])

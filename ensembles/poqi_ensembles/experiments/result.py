@@ -17,6 +17,7 @@ from poqi_ensembles.agreement.export import TABLES, Results, format_of, serializ
 from poqi_ensembles.experiments.columns import explain_unfinished
 from poqi_ensembles.experiments.figure import FIGURES, NEEDS_MATPLOTLIB, draw, rendered
 from poqi_ensembles.experiments.measurement import Measurement
+from poqi_ensembles.experiments.provenance import Provenance
 from poqi_ensembles.experiments.rows import ExperimentRow, has_costs, state_assumptions
 from poqi_ensembles.experiments.setup_notes import describe_interval, describe_setup, describe_test
 from poqi_ensembles.experiments.table import as_html, as_latex, as_markdown, as_text
@@ -52,6 +53,9 @@ class Experiment(KnowsInputs):
         edited_rules: the places in ``poqi_core`` that were edited; empty if none were.
         advice: the note that says how to find the worst liars; empty if no model lies.
         label_match: how your true labels have met the samples; None for the bundled ones.
+        provenance: what each saved file says has made it: ``poqi_version``, ``options``,
+            ``data_digest`` of the answers and true labels, and ``rules_digest`` of any edits of
+            ``poqi_core``.  None if the result was stored before 0.24.
     """
 
     rows: tuple[ExperimentRow, ...]
@@ -63,6 +67,7 @@ class Experiment(KnowsInputs):
     edited_rules: tuple[str, ...] = ()
     advice: str = ""
     label_match: LabelMatch | None = None
+    provenance: Provenance | None = None
 
     def to_frame(self, package: str = "pandas") -> "DataFrame":  # noqa: UP037
         """Return a table with a row for each size, attack, number of liars and method.
@@ -107,9 +112,11 @@ class Experiment(KnowsInputs):
 
         The extension of ``path`` selects the content:
 
-        - ``.csv``, ``.tsv``, ``.json``, ``.jsonl``, ``.parquet``: the table of :meth:`to_frame`.
-        - ``.md``, ``.tex``: the printed table, in per cent.
-        - ``.pdf``, ``.svg``, ``.png``: the figure.  It needs ``pip install '.[experiments]'``.
+        - ``.csv``, ``.tsv``, ``.json``, ``.jsonl``, ``.parquet``: the table of :meth:`to_frame`,
+          with the :attr:`provenance` as further columns.
+        - ``.md``, ``.tex``: the printed table, in per cent, with the provenance as its last note.
+        - ``.pdf``, ``.svg``, ``.png``: the figure, with the provenance in its metadata.  It needs
+          ``pip install '.[experiments]'``.
 
         Raises:
             ValueError: the extension is not supported, or needs a package that is not installed.
@@ -202,10 +209,14 @@ def file_content(experiment: Experiment, path: Path, warnings: list[str]) -> byt
         ValueError: there is no such format, or it needs a package that is not installed.
     """
     ending = ending_of(path)
-    if ending in FIGURES:
-        return rendered(experiment.figure(), ending)
+    rows, made = experiment.rows, experiment.provenance
     if ending in TABLES:
-        return serialized(path, Results(table=experiment._columns), warnings)
+        cells = made.list_cells() if made else {}
+        columns = {**experiment._columns(), **{name: [cells[name]] * len(rows) for name in cells}}
+        return serialized(path, Results(table=lambda: columns), warnings)
+    origin = [made.describe()] if made else []
+    if ending in FIGURES:
+        return rendered(experiment.figure(), ending, "".join(origin).replace("\n ", ""))
     if ending == ".tex":
-        return as_latex(experiment.rows, experiment.notes, warnings).encode()
-    return as_markdown(experiment.rows, experiment.notes).encode()
+        return as_latex(rows, [*experiment.notes, *origin], warnings).encode()
+    return as_markdown(rows, [*experiment.notes, *origin]).encode()
