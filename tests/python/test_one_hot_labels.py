@@ -7,6 +7,7 @@ import pandas as pd
 import pytest
 
 import poqi
+from tests.ensembles.helpers.read_files import passing_doubts
 from tests.selection import as_slow
 
 pytestmark = pytest.mark.filterwarnings("ignore::UserWarning")
@@ -113,7 +114,6 @@ def test_a_reading_counts_if_only_it_shows_the_order_of_the_rows(tmp_path):
     marks = one_hot(3)
     np.savez(tmp_path / "true.npz", ids=[f"p{row}" for row in range(36)], labels=marks)
     votes, numbers = [marks.argmax(axis=1)] * 3, range(1, 37)
-    found = reading_of(
-        votes, tmp_path / "true.npz", [2, 0, 1], sample_names=numbers, schema={"trust_labels": True}
-    )
+    with passing_doubts():
+        found = reading_of(votes, tmp_path / "true.npz", [2, 0, 1], sample_names=numbers)
     assert found == [1] * 3

@@ -208,9 +208,10 @@ def test_answers_that_nobody_shares_are_warned_about() -> None:
         poqi.agree(own_words)
 
 
-def test_a_node_that_uses_two_spellings_is_taken_at_its_word() -> None:
-    with pytest.warns(UserWarning, match="node 0 answers 'a' and 'A', which count as different"):
-        assert poqi.agree([["a", "A"], ["a", "A"], ["a", "A"]]).answers.tolist() == ["a", "A"]
+def test_two_spellings_that_all_nodes_use_differ_only_if_both_are_named() -> None:
+    with pytest.raises(ValueError, match="node 0 answers 'a' and 'A', which count as different"):
+        poqi.agree([["a", "A"]] * 3)
+    assert poqi.agree([["a", "A"]] * 3, classes=["a", "A"]).answers.tolist() == ["a", "A"]
 
 
 @pytest.mark.slow  # Simulates nodes.

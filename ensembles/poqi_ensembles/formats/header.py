@@ -10,13 +10,14 @@ import numpy as np
 from numpy.typing import NDArray
 
 from poqi_ensembles.formats.cells import (
+    as_text,
     decimals,
     has_no_number,
     is_number_or_missing,
     to_number,
 )
 from poqi_ensembles.formats.coded import Coded, without_zero_decimals
-from poqi_ensembles.formats.table import Column, TableOptions
+from poqi_ensembles.formats.table import Column, Table, TableOptions
 from poqi_ensembles.formats.titles import count_titles
 from poqi_runner.errors import DataError, setting
 
@@ -172,6 +173,40 @@ def _are_names_of_numbers(
 
 def _are_integers(cells: Iterable[str]) -> bool:
     return all(re.fullmatch(r"[+-]?\d+", cell) for cell in cells)
+
+
+def find_headers_like_rows(tables: Sequence[Table]) -> list[Table]:
+    """Return the tables in which half of a guessed header's cells could be those of a sample."""
+    if not all(table.doubtful for table in tables):
+        return []  # The number of rows has settled it.
+    below = [
+        {name: as_text(column.cells[:HEAD]) for name, column in table.scalars.items()}
+        for table in tables
+    ]
+    values = {cell for columns in below for cells in columns.values() for cell in cells}
+    return [
+        table
+        for table, columns in zip(tables, below, strict=True)
+        if table.has_names and not _count_columns([*columns])
+        if 2 * sum(name in values or _fits(name, own) for name, own in columns.items())
+        >= len(columns)
+    ]
+
+
+def _count_columns(names: Sequence[str]) -> bool:
+    """Return whether names are 0, 1, 2, ... or 1, 2, ..., as programs number their columns."""
+    starts = (0, 1) if len(names) > 1 else (0,)
+    return any(names == [*map(str, range(start, start + len(names)))] for start in starts)
+
+
+def _fits(name: str, cells: Sequence[str]) -> bool:
+    """Return whether a name is a number near the cells, or is numbered like them: ``7.png``."""
+    filled = [*filter(None, cells)]
+    if filled and _are_integers([name, *filled]):
+        least, greatest = min(map(int, filled)), max(map(int, filled))
+        return 2 * least - greatest <= int(name) <= 2 * greatest - least
+    form, *forms = (re.sub(r"\d+", "0", cell) for cell in (name, *filled))
+    return 2 * forms.count(form) > len(forms)
 
 
 HEAD = 1000

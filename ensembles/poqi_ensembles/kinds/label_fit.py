@@ -17,10 +17,11 @@ from poqi_ensembles.kinds.checks import (
     holds_without_any_voter,
     kappa,
 )
+from poqi_ensembles.kinds.moved_labels import doubts_about_moved_rows
 from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_ensembles.kinds.truth import TrueLabels
 from poqi_ensembles.reading.answers import most
-from poqi_ensembles.reading.doubts import Doubt, about_labels
+from poqi_ensembles.reading.doubts import Doubt, about_labels, about_order
 from poqi_runner.errors import setting
 from poqi_runner.votes import SparseVotes
 from poqi_runner.voting.decisions import Gate, decide
@@ -37,9 +38,10 @@ _LEAST_LABELLED = 30
 
 
 def doubts_about_labels(reading: LoadedAnswers) -> Iterator[Doubt]:
-    """Yield why the true classes may not be meant as they were read, the likeliest cause first."""
+    """Yield why the true answers may not be meant as they were read, the likeliest cause first."""
     truth = reading.truth
     if truth is None or not reading.has_classes:
+        yield from doubts_about_moved_rows(reading)
         return
     samples = np.flatnonzero(truth.values >= 0)
     cast = int(votes_of_models(reading.answers.votes).sum())
@@ -47,14 +49,17 @@ def doubts_about_labels(reading: LoadedAnswers) -> Iterator[Doubt]:
     if 0 < count < len(samples):
         samples = np.sort(np.random.default_rng(0).choice(samples, count, replace=False))
     votes, true = part_of(reading.answers.votes, samples), truth.values[samples]
-    for meant, cause in _renamings(reading, truth, votes, true):
-        if _fit_better(votes, meant, true):
-            yield about_labels(f"most models fit the true labels far better if {cause}")
+    renamings = _renamings(reading, truth, votes, true)
+    if cause := next((cause for meant, cause in renamings if _fit_better(votes, meant, true)), ""):
+        yield about_labels(f"most models fit the true labels far better if {cause}")
+    else:  # If the labels take turns, as in 0, 1, 2, 0, a renaming also moves them.
+        yield from doubts_about_moved_rows(reading)
     if holds_without_any_voter(lambda own: _agree_in_vain(own, true, reading.classes), votes):
-        yield about_labels(
-            "the models agree well, but their most frequent answer is right only by chance; the "
-            f"true labels may be those of other samples, or in another order{truth.other_order}"
-        )
+        cause = "the models agree well, but their most frequent answer is right only by chance"
+        if truth.other_order:
+            yield about_order(f"{cause}; the rows may be in another order{truth.other_order}")
+        else:
+            yield about_labels(f"{cause}; check that each sample has its own true label")
 
 
 def _winners(votes: SparseVotes) -> Indices:
@@ -66,25 +71,46 @@ def _renamings(
 ) -> Iterator[tuple[Indices, str]]:
     """Yield other classes for the ``true`` labels, each with its cause and remedy."""
     count, names = reading.classes, reading.answers.classes
-    if truth.is_counted_from_1:
-        svhn = f"label {count} means class 0, as in SVHN; if it does, write 0 for {count} there"
-        yield (true + 1) % count, svhn
-    elif not names and count > 2:
-        for step, more in (-1, "less"), (1, "more"):
-            cause = f"each label is 1 {more}; if one side counts from 1, let both count from 0"
-            yield (true + step) % count, cause
     winners = _winners(votes)
     pairs, _ = find_exchanged(winners[winners >= 0], true[winners >= 0], count)
-    if not pairs:
-        return
     meant = np.where(np.isin(true, [given for given, _ in pairs]), -1, true)
     for given, label in pairs:
         meant[true == label] = given
+    for step, cause in _shifts(reading, truth):
+        shifted = (true + step) % count
+        if _is_usual_step(step, votes, true, count) and not _fit_better(votes, meant, shifted):
+            yield shifted, cause
+    if not pairs:
+        return
     called = names if len(names) >= count else range(count)
     labels = range(1, count + 1) if truth.is_counted_from_1 else called
     shown = ", ".join(f"label {labels[label]} is class {called[one]}" for one, label in pairs[:5])
     remedy = f"renumber the labels, or name the models' classes in order with {setting('classes')}"
     yield meant, f"{shown}; if the classes are in another order, {remedy}"
+
+
+def _shifts(reading: LoadedAnswers, truth: TrueLabels) -> Iterator[tuple[int, str]]:
+    """Yield what another way of counting would add to each label, with its cause and remedy."""
+    count = reading.classes
+    if truth.is_counted_from_1:
+        yield 1, f"label {count} means class 0, as in SVHN; if it does, write 0 for {count} there"
+    elif not reading.answers.classes and count > 2:
+        for step, more in (-1, "less"), (1, "more"):
+            yield step, f"each label is 1 {more}; if one side counts from 1, let both count from 0"
+
+
+def _is_usual_step(step: int, votes: SparseVotes, true: Indices, classes: int) -> bool:
+    """Return whether most models miss their labels by ``step`` far more often than by any other.
+
+    A model that is never right also gains by a shift, but only what chance gives it.
+    """
+    misses = (votes.label - true[votes.sample]) % classes
+    is_step = misses == step % classes
+    sizes, counts = np.unique(misses[(misses > 0) & ~is_step], return_counts=True)
+    is_rival = misses == (sizes[counts.argmax()] if len(sizes) else -1)
+    cast = votes_of_models(votes)
+    hits, rivals = (np.bincount(votes.model, own, len(cast)) for own in (is_step, is_rival))
+    return most((2 * hits > 3 * rivals)[cast > 0].tolist())
 
 
 def _fit_better(votes: SparseVotes, meant: Indices, true: Indices) -> bool:

@@ -12,7 +12,7 @@ from poqi_ensembles.formats.coded import Indices, first_rows
 from poqi_ensembles.formats.header import is_unnamed
 from poqi_ensembles.formats.table import Column, Table
 from poqi_ensembles.kinds.output_samples import OutputSamples, RowMatch, are_row_numbers
-from poqi_ensembles.reading.doubts import about_labels
+from poqi_ensembles.reading.doubts import about_order
 from poqi_ensembles.reading.files import how_to_name_labels
 from poqi_ensembles.reading.label_match import LabelMatch, LabelSource, MatchedBy
 from poqi_ensembles.reading.names import names_samples
@@ -100,7 +100,7 @@ def match_as_told(table: Table, told: str, outputs: OutputSamples) -> RowMatch:
         )
     if unused and unused != ours:
         outputs.files.warnings.append(
-            about_labels(
+            about_order(
                 f"the ids in {table.path} meet the outputs' row numbers from {first_id}; {remedy}"
             )
         )

@@ -15,7 +15,7 @@ from poqi_ensembles.formats.registry import READ, ending_of, stem_of, table_in
 from poqi_ensembles.kinds.checks import chance_of
 from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_ensembles.kinds.truth import Known, LabelNumbers, TrueLabels, TruthSearch, labels_in
-from poqi_ensembles.reading.doubts import about_labels
+from poqi_ensembles.reading.doubts import about_labels, about_order
 from poqi_ensembles.reading.files import how_to_name_labels
 from poqi_ensembles.reading.folders import is_labels
 from poqi_ensembles.reading.names import splits_in
@@ -56,7 +56,8 @@ def doubts_about_rivals(reading: LoadedAnswers, search: TruthSearch) -> Iterator
         doubts.append(f"there are other labels in {first_of(disputing, _SHOWN)}")
     if doubts:
         taken = f"the true labels are taken from {_shown(truth.path)}"
-        yield about_labels(f"{taken}, but {'; and '.join(doubts)}; {how_to_name_labels()}")
+        about = about_order if differing else about_labels
+        yield about(f"{taken}, but {'; and '.join(doubts)}; {how_to_name_labels()}")
 
 
 def _claims_the_truth(path: Path, guess: Path, search: TruthSearch, known: Known) -> bool:

@@ -9,7 +9,7 @@ from poqi_ensembles.formats.table import Rows
 from poqi_ensembles.kinds.numbers.kind import LoadedNumbers
 from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_ensembles.kinds.truth import LabelNumbers, TruthSearch
-from poqi_ensembles.reading.doubts import about_labels
+from poqi_ensembles.reading.doubts import about_order
 from poqi_ensembles.reading.label_match import MatchedBy
 from poqi_runner.votes import SparseVotes
 
@@ -28,7 +28,7 @@ def doubts_about_first_id(reading: LoadedAnswers, search: TruthSearch) -> Iterat
     leads = np.nan_to_num(np.subtract(*(_measure_fit(reading, true, start) for start in (0, 1))))
     if leads.sum() > _CLEAR_LEAD * np.linalg.norm(leads):
         yield (
-            about_labels(
+            about_order(
                 f"the ids in {truth.path} are counted from 0, but there is no id 0, and the "
                 "models fit clearly better if they count from 1; if they do, subtract 1 from "
                 "each id"

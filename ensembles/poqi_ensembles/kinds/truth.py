@@ -47,7 +47,7 @@ from poqi_ensembles.kinds.truth_rows import (
 )
 from poqi_ensembles.reading.align import SampleAxis, column_beside
 from poqi_ensembles.reading.answers import ModelAnswers
-from poqi_ensembles.reading.doubts import Doubt, about_labels
+from poqi_ensembles.reading.doubts import Doubt, Topic, about_labels
 from poqi_ensembles.reading.files import GivenFiles, how_to_name_labels, no_true_column
 from poqi_ensembles.reading.label_match import LabelMatch, LabelSource, MatchedBy
 from poqi_ensembles.reading.names import (
@@ -474,7 +474,11 @@ def labels_in_column(
     ):
         return None
     search.files.warnings += [
-        Doubt(f"{one.title} has other true labels than most files; {about_other_orders(search)}")
+        Doubt(
+            f"{one.title} has other true labels than most files; {about_other_orders(search)}; if "
+            f"only its labels are wrong, {how_to_name_labels()}",
+            topic=Topic.VOTER,
+        )
         for one in others
     ]
     search.files.warnings += doubts_about_marks(source, known.find_marks(cells))

@@ -10,7 +10,7 @@ from poqi_ensembles.formats.table import Column, Table
 from poqi_ensembles.kinds.match_key import advise_on_match
 from poqi_ensembles.kinds.output_samples import OutputSamples, are_row_numbers, counts_rows
 from poqi_ensembles.kinds.truth_rows import are_shuffled_numbers
-from poqi_ensembles.reading.doubts import about_labels
+from poqi_ensembles.reading.doubts import about_labels, about_order
 from poqi_ensembles.reading.names import names_samples
 from poqi_ensembles.reading.paths import path_of
 from poqi_ensembles.reading.spelling import samples_in_common
@@ -29,9 +29,7 @@ def doubts_about_position(
     if not (doubt := _doubt_about_position(others, outputs)):
         return []
     advice = advise_on_match(table, others, outputs)
-    return [
-        about_labels(f"the rows of {table.path} go by position, but its column {doubt}{advice}")
-    ]
+    return [about_order(f"the rows of {table.path} go by position, but its column {doubt}{advice}")]
 
 
 def doubts_about_unmatched_ids(
@@ -144,9 +142,9 @@ def doubts_about_unread_ids(
     start = f"the masks in {table.path} go by position, but its"
     if is_doubtful and not is_confirmed:
         return [
-            about_labels(
+            about_order(
                 f"{start} ids differ from the outputs' row by row; save both in the same order"
             )
         ]
     doubt = _doubt_about_position(others, outputs)
-    return [about_labels(f"{start} column {doubt}")] if doubt else []
+    return [about_order(f"{start} column {doubt}")] if doubt else []

@@ -25,7 +25,7 @@ from poqi_ensembles.kinds.output_samples import (
 )
 from poqi_ensembles.reading.align import align, column_beside
 from poqi_ensembles.reading.answers import Complaints, ModelAnswers
-from poqi_ensembles.reading.doubts import about_labels
+from poqi_ensembles.reading.doubts import about_order
 from poqi_ensembles.reading.label_match import MatchedBy
 from poqi_ensembles.reading.names import (
     ColumnRole,
@@ -353,7 +353,7 @@ def match_by_ids(
     if key.name not in outputs.key_columns() and are_row_numbers(ours) and not way.keeps_order:
         doubts.append("the ids of the outputs may only count their rows")
     outputs.files.warnings += [
-        about_labels(
+        about_order(
             f"the rows of {table.path} go by its column {path_of(key.name)}, but {doubt}"
             + advise_on_match(table, [*found], outputs)
         )

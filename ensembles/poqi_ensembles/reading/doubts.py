@@ -29,11 +29,13 @@ class Topic(Enum):
     """What a doubt is about, and so what settles it."""
 
     GUESS = auto()
-    """Any schema settles it.  Beside one, or for plain arrays, it is a fact and a warning."""
+    """Any schema settles it.  Beside one, or for plain arrays, it is a finding."""
     LABELS = auto()
-    """The option that it names settles it, or the key ``trust_labels``."""
+    """What the true labels mean.  The option that it names settles it, or ``trust_labels``."""
     ANSWERS = auto()
-    """Only the option that it names settles it.  One voter must not be able to cause it."""
+    """The answers, or the order of the true labels.  Only what it names settles it."""
+    VOTER = auto()
+    """So few voters that they may be liars.  Beside a mere vote, it is a finding."""
 
 
 class Doubt(str):
@@ -63,13 +65,29 @@ class Doubt(str):
 
 
 def about_labels(cause: str) -> Doubt:
-    """Return a doubt about the true labels."""
+    """Return a doubt about what the true labels mean."""
     return Doubt(cause, topic=Topic.LABELS)
 
 
-def topic_for(voters: int, models: int) -> Topic:
+def about_order(cause: str) -> Doubt:
+    """Return a doubt about which true label is whose; to trust the labels does not answer that."""
+    return Doubt(cause, topic=Topic.ANSWERS)
+
+
+def topic_for(voters: int, models: int, faults: int | None = None) -> Topic:
     """Return the topic of a doubt that so many ``voters`` cause: liars must not stop a vote."""
-    return Topic.ANSWERS if voters > max(most_faults(models), 1) else Topic.GUESS
+    tolerated = max(most_faults(models) if faults is None else faults, 1)
+    return Topic.ANSWERS if voters > tolerated or voters == models else Topic.VOTER
+
+
+def for_purpose(warnings: Iterable[str], *, is_vote: bool) -> tuple[str, ...]:
+    """Let doubts about a few voters stop a report, which judges each, but not a mere vote."""
+    return tuple(
+        (str(one) if is_vote else Doubt(one, topic=Topic.ANSWERS))
+        if isinstance(one, Doubt) and one.topic is Topic.VOTER
+        else one
+        for one in warnings
+    )
 
 
 def doubts_among(warnings: Iterable[str], *topics: Topic) -> list[Doubt]:

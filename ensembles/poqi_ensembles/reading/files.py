@@ -14,6 +14,7 @@ from poqi_common.result_files import is_result
 from poqi_common.words import first_of
 from poqi_ensembles.errors import NoFilesError
 from poqi_ensembles.formats.cells import as_text, markers_among
+from poqi_ensembles.formats.header import find_headers_like_rows
 from poqi_ensembles.formats.registry import (
     READ,
     ending_of,
@@ -261,10 +262,13 @@ def files_in(given: Sequence[Path], request: ReadRequest, progress: ReadProgress
         raise NoFilesError(f"no file in {found.root} is left for a model")
     found.warnings += admit_results(paths, request)
     _open(paths, request, found, progress)
-    if doubtful := settle_first_rows(found.models, schemas[0].dialect):
+    counting = settle_first_rows(found.models, schemas[0].dialect)
+    if doubtful := counting or find_headers_like_rows(found.tables):
         doubt = (
-            f"the first row of {doubtful[0].path} counts from 0; if it names the columns, add "
-            f"{setting('header', 0)}, and if it is a sample, {setting('header', 'none')}"
+            f"the first row of {doubtful[0].path} "
+            f"{'counts from 0' if counting else 'looks like the rows below it'}; if it names the "
+            f"columns, add {setting('header', 0)}, and if it is a sample, "
+            f"{setting('header', 'none')}"
         )
         found.warnings.append(Doubt(doubt, topic=topic_for(len(doubtful), len(found.tables))))
     sample_counts = {table.rows for table in found.tables}

@@ -55,6 +55,7 @@ class ReadRequest(NamedTuple):
         truth_keys: the key of each label in ``truth``; None if the labels go by position.
         truth_width: if ``truth`` has the marked column of each one-hot row, the rows' width; or 0.
         crashed: the names, patterns or numbers of the models that are down, and so do not vote.
+        is_vote: True if the caller only votes, so that no liar may be able to stop it.
     """
 
     schemas: tuple[Schema, ...] = ()
@@ -80,6 +81,7 @@ class ReadRequest(NamedTuple):
     truth_keys: TruthKeys | None = None
     truth_width: int = 0
     crashed: tuple[str, ...] = ()
+    is_vote: bool = False
 
     @property
     def parts(self) -> tuple[Schema, ...]:

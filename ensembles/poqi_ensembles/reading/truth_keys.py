@@ -14,7 +14,7 @@ import numpy as np
 from poqi_common.words import counted, inflected
 from poqi_ensembles.formats.coded import Indices, text_of
 from poqi_ensembles.formats.table import cleaned
-from poqi_ensembles.reading.doubts import about_labels
+from poqi_ensembles.reading.doubts import about_order
 from poqi_ensembles.reading.spelling import same_samples, samples_in_common
 from poqi_runner.errors import DataError
 
@@ -23,6 +23,9 @@ MATCH_BY_INDEX = "to match the labels by their index, give truth.to_dict()"
 
 _CLEAR_LEAD = 2
 """Number of standard deviations above which one order of the labels fits clearly better."""
+
+_SURE_LEAD = 3
+"""The same, for an index that can only be the numbers of the samples, as they have no names."""
 
 
 class TruthKeys(NamedTuple):
@@ -103,7 +106,8 @@ def match_integers(
     if len(differing):
         lead = lead_of(differing, rows[differing])
         is_open = has_all and not keys.is_shared
-        if is_open and lead > _CLEAR_LEAD:
+        numbers_all = not (samples.names or keys.is_shared) and {*names} == {*keys.texts}
+        if (is_open and lead > _CLEAR_LEAD) or (numbers_all and lead > _SURE_LEAD):
             return rows
         if lead > _CLEAR_LEAD or ((is_open or is_key) and lead >= -_CLEAR_LEAD):
             doubt = (
@@ -111,7 +115,7 @@ def match_integers(
                 "by position or by their index; give truth.to_numpy() to match by position, or "
                 "truth.to_dict() to match by index"
             )
-            warnings.append(about_labels(doubt))
+            warnings.append(about_order(doubt))
     # Unlike a list, a Series that has the names of all samples can have gaps.
     may_have_gaps = has_all and not _are_row_numbers(names) and not _are_row_numbers(keys.texts)
     return np.arange(samples.total) if may_have_gaps else None
@@ -215,7 +219,7 @@ def _doubts_about_order(index: Sequence[str], names: Sequence[str]) -> list[str]
     for key, name in zip(index, names, strict=False):
         if sample_of.get(key, name) != name:
             return [
-                about_labels(
+                about_order(
                     f"the true labels go by position, so the sample {name!r} gets the true label "
                     f"that has the index {key!r}; {MATCH_BY_INDEX}"
                 )

@@ -8,7 +8,7 @@ from numpy.typing import NDArray
 
 from poqi_ensembles.load import python_request
 from poqi_ensembles.load import read as read_answers
-from tests.ensembles.helpers.read_files import report_on, vote_and_warnings
+from tests.ensembles.helpers.read_files import doubt_about, report_on, vote_and_warnings
 
 RANDOM = np.random.default_rng(3)
 LOGITS = 4 * np.eye(5)[RANDOM.integers(5, size=300)] + RANDOM.normal(size=(300, 5))
@@ -32,13 +32,12 @@ def kinds_of(folder: Path, *options: str, **models: NDArray[np.float64]) -> list
     "outputs",
     [
         LOGITS + 3,
-        LOGITS + 20,
         np.log(PROBABILITIES),
         PROBABILITIES * 100,
         PROBABILITIES.astype(np.float16),
         PROBABILITIES - 1e-9,
     ],
-    ids=["few negative", "none negative", "logarithms", "per cent", "float16", "rounding"],
+    ids=["few negative", "logarithms", "per cent", "float16", "rounding"],
 )
 def test_a_shift_or_a_scale_changes_nothing(outputs: NDArray[np.float64]) -> None:
     assert read(outputs) == pytest.approx(PROBABILITIES, abs=1e-3)
@@ -66,13 +65,10 @@ def test_one_column_is_the_second_of_two_classes() -> None:
 @pytest.mark.slow
 def test_doubts_are_settled_by_the_other_networks_or_the_user_and_told(tmp_path: Path) -> None:
     doubtful = (LOGITS - LOGITS.min()) / np.ptp(LOGITS)
-    assert kinds_of(tmp_path, a=doubtful) == ["probabilities"]
-    assert vote_and_warnings({"a": doubtful})[1] == [
-        "a: no number is negative, and rows do not sum up to 1; they are read as probabilities; "
-        "kind='multilabel' votes on each number by itself",
-    ]
-    assert kinds_of(tmp_path, a=doubtful, b=LOGITS) == ["logits"] * 2
-    assert kinds_of(tmp_path, a=doubtful, b=PROBABILITIES) == ["probabilities"] * 2
+    assert "rows do not sum up to 1" in doubt_about({"a": doubtful})
+    assert read(LOGITS + 20, "logits") == pytest.approx(PROBABILITIES)
+    for kind, others in ("logits", LOGITS), ("probabilities", PROBABILITIES):
+        assert kinds_of(tmp_path, a=doubtful, **dict.fromkeys("bcd", others)) == [kind] * 4
     assert kinds_of(tmp_path, "--kind", "logits", a=doubtful) == ["logits"]
     assert vote_and_warnings({"a": doubtful}, kind="logits")[1] == []
 
@@ -84,8 +80,12 @@ def test_a_few_logits_of_two_classes_can_look_like_probabilities(tmp_path: Path)
     assert kinds_of(tmp_path, a=few, b=others) == ["logits"] * 2
 
 
-def test_votes_of_a_forest_are_shares_and_clip_scores_are_not() -> None:
+def test_votes_of_a_forest_are_shares() -> None:
     votes = np.array([[100, 0, 0], [40, 60, 0], [10, 20, 70]])
     assert read(votes).tolist() == [[1, 0, 0], [0.4, 0.6, 0], [0.1, 0.2, 0.7]]
+
+
+def test_clip_scores_are_no_shares() -> None:
     scores = np.array([[25.0, 20.0], [20.0, 25.0]])
-    assert read(scores).max(axis=1) == pytest.approx(0.9933, abs=1e-4)
+    assert "kind='logits'" in doubt_about([scores])
+    assert read(scores, "logits").max(axis=1) == pytest.approx(0.9933, abs=1e-4)

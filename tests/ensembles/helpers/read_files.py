@@ -5,7 +5,8 @@ import json
 import re
 import warnings
 from ast import literal_eval
-from contextlib import redirect_stderr, redirect_stdout
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager, redirect_stderr, redirect_stdout
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +17,7 @@ from poqi.main import main
 from poqi_checker.poqi_protocol.analyses import worst_case
 from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_ensembles.load import read
+from poqi_ensembles.reading.doubts import Doubt, without_doubts
 from poqi_ensembles.reading.request import ReadRequest
 
 
@@ -63,16 +65,28 @@ def as_guessed(answers: object, **arguments: object) -> poqi.Agreement:
     return vote_on(answers, **arguments)
 
 
-def read_on_trust(source: object, request: ReadRequest) -> LoadedAnswers:
-    """Read answers; if a doubt about the true labels stops that, it becomes the last warning."""
-    try:
+@contextmanager
+def passing_doubts() -> Iterator[None]:
+    """Let a reading go on at a doubt that would stop it; the message becomes the last warning."""
+
+    def passing(remarks: Sequence[str], *others: Any) -> tuple[str, ...]:
+        try:
+            return without_doubts(remarks, *others)
+        except ValueError as error:
+            findings = (one for one in remarks if not isinstance(one, Doubt))
+            return (*findings, f"stop: {str(error).splitlines()[0]}")
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr("poqi_ensembles.load.without_doubts", passing)
+        yield
+
+
+def read_past_doubts(source: object, request: ReadRequest) -> LoadedAnswers:
+    """Read answers within :func:`passing_doubts`."""
+    with passing_doubts():
         reading = read(source, request)
-    except ValueError as error:
-        if "trust_labels" not in str(error):
-            raise
-        trusting = request._replace(settings=request.settings._replace(trust_labels=True))
-        return read(source, trusting).with_warning(str(error).partition("\n")[0])
-    assert not any(" go by " in one for one in reading.answers.warnings)
+    about_order = [one for one in reading.answers.warnings if " go by " in one]
+    assert all(one.startswith("stop: ") and "trust_labels" not in one for one in about_order)
     return reading
 
 

@@ -65,7 +65,7 @@ MISTAKES = {
     "SVHN": (lambda true, count: np.where(true == 0, count, true), "SVHN"),
     "a shift": (lambda true, count: (true + 1) % count, "each label is 1 less"),
     "a swap": (lambda true, count: np.where(true < 2, 1 - true, true), "label 0 is class 1"),
-    "other rows": (lambda true, count: np.roll(true, 7), "in another order"),
+    "other rows": (lambda true, count: np.roll(true, 7), "only by chance"),
 }
 
 

@@ -17,7 +17,7 @@ from poqi_ensembles.reading.schema import Schema
 from poqi_runner.errors import DataError
 from poqi_runner.voting.rules import Rules
 from tests.ensembles.helpers.label_layouts import KINDS, MODELS, TAGS, draw_layout
-from tests.ensembles.helpers.read_files import read_on_trust, refusal_of, report_on, vote_on
+from tests.ensembles.helpers.read_files import read_past_doubts, refusal_of, report_on, vote_on
 from tests.selection import as_slow
 from tests.soaking import seed_range
 
@@ -36,7 +36,7 @@ def _own_folder(tmp_path, monkeypatch):
 def measure(layout, match=None):
     """Return the JSON's match, the first model's figure, and the warnings about the labels."""
     settings = Schema(kind=layout.kind, match=match)
-    reading = read_on_trust(layout.outputs, ReadRequest(settings=settings, truth=layout.gold))
+    reading = read_past_doubts(layout.outputs, ReadRequest(settings=settings, truth=layout.gold))
     comparison = ANSWER_KINDS[reading.kind].compare(reading, Rules())
     if reading.has_classes:
         figure = 100 * comparison.result.accuracy.of_models[0]
@@ -162,7 +162,7 @@ def save(outputs, truth=None, gold=GOLD):
 
 
 def load(gold=GOLD, **keys):
-    return read_on_trust(OUTPUTS, ReadRequest(settings=Schema(**keys), truth=gold))
+    return read_past_doubts(OUTPUTS, ReadRequest(settings=Schema(**keys), truth=gold))
 
 
 def true_classes(reading):
@@ -272,7 +272,7 @@ def test_the_ids_1_to_n_meet_all_of_n_rows_without_ids(kind, columns):
     save_counted(columns, MIXED, 1)
     for first in None, 10:
         request = ReadRequest(settings=Schema(kind=kind, match="id"), truth=GOLD, first=first)
-        reading = read_on_trust(OUTPUTS, request)
+        reading = read_past_doubts(OUTPUTS, request)
         assert reading.truth.values.tolist() == wanted[:first].tolist()
         assert (reading.label_match.first_id, doubts_of(reading)) == (1, "")
 
@@ -283,7 +283,9 @@ def test_the_ids_1_to_n_count_the_rows_that_are_not_read():
     for name in MODELS:
         np.save(OUTPUTS / f"{name}.npy", 0.7 * np.eye(3)[true] + 0.1)
     pd.DataFrame({"id": np.arange(2500) + 1, "label": true})[::-1].to_csv(GOLD, index=False)
-    reading = read_on_trust(OUTPUTS, ReadRequest(settings=Schema(match="id"), truth=GOLD, first=20))
+    reading = read_past_doubts(
+        OUTPUTS, ReadRequest(settings=Schema(match="id"), truth=GOLD, first=20)
+    )
     assert (reading.truth.values.tolist(), reading.labels_without_output) == ([*true[:20]], 0)
 
 
@@ -435,7 +437,7 @@ def test_ids_that_fit_from_1_are_doubted_beside_a_mostly_empty_table(first_id, m
     true = np.random.default_rng(0).integers(3, size=len(rows))
     votes = {f"m{one}": np.where((rows - one) % 10 < 2, true, np.nan) for one in range(10)}
     pd.DataFrame({"id": rows + first_id, "label": true})[1:].to_csv(GOLD, index=False)
-    reading = read_on_trust(
+    reading = read_past_doubts(
         votes, ReadRequest(settings=Schema(kind="votes", match="id"), truth=GOLD)
     )
     assert not isinstance(reading.answers.votes, np.ndarray)

@@ -118,13 +118,14 @@ def test_models_in_an_array_are_selected_by_number_or_by_the_name_of_the_array(
     assert main([*command, "other_3"]) == 2
 
 
-@pytest.mark.filterwarnings("ignore:.*do not sum up to 1")
 @pytest.mark.parametrize(("total", "dtype"), [(100, np.int64), (255, np.uint8)])
 def test_whole_numbers_for_each_class_are_scores(total: int, dtype: type[np.int64]) -> None:
     scores = (total * probabilities(TRUTH, 4)).astype(dtype)
-    assert poqi.agree([*scores]).labels.tolist() == TRUTH.tolist()
+    assert poqi.agree([*scores], kind="probabilities").labels.tolist() == TRUTH.tolist()
 
 
-def test_small_whole_numbers_are_scores_with_a_warning() -> None:
-    with pytest.warns(UserWarning, match="kind='votes'"):
-        assert poqi.agree([np.array([[0, 1, 2], [3, 1, 0]])]).labels.tolist() == [2, 0]
+def test_small_whole_numbers_are_scores_only_if_the_user_says_so() -> None:
+    numbers = [np.array([[0, 1, 2], [3, 1, 0]])]
+    with pytest.raises(ValueError, match="kind='votes'"):
+        poqi.agree(numbers)
+    assert poqi.agree(numbers, kind="logits").labels.tolist() == [2, 0]

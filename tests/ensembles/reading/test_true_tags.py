@@ -4,7 +4,7 @@ import numpy as np
 import pandas as pd
 import pytest
 
-from tests.ensembles.helpers.read_files import doubt_about, vote_and_warnings
+from tests.ensembles.helpers.read_files import passing_doubts, vote_and_warnings
 
 TAGS = ["sun", "rain", "fog"]
 MARKS = (np.arange(24)[:, None] >> np.arange(3)) % 2
@@ -33,10 +33,10 @@ def read(tmp_path):
         schema = {"labels": "gold.csv", **options.pop("schema", {})}
         schema |= {"tags": "tags"} if isinstance(answers, list) else {}
         options |= {"kind": "multilabel", "schema": schema}
-        doubt = doubt_about(tmp_path, **options)
-        vote, said = vote_and_warnings(tmp_path, trust_labels=bool(doubt), **options)
+        with passing_doubts():
+            vote, said = vote_and_warnings(tmp_path, **options)
         share = None if vote.truth is None else (vote.labels == vote.truth)[vote.truth >= 0].mean()
-        return share, doubt + "".join(said)
+        return share, "".join(said)
 
     return read
 

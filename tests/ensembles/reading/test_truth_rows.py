@@ -13,7 +13,7 @@ import poqi
 from poqi_ensembles.reading.request import ReadRequest
 from poqi_ensembles.reading.schema import Schema
 from poqi_runner.errors import DataError
-from tests.ensembles.helpers.read_files import read_on_trust
+from tests.ensembles.helpers.read_files import read_past_doubts
 from tests.soaking import seed_range
 
 ROWS = np.arange(24)
@@ -49,7 +49,9 @@ def load(tmp_path):
         settings = Schema(
             kind=kind.replace("sets", "multilabel"), sample=() if is_guess else (key,)
         )
-        return read_on_trust(paths[:3], ReadRequest(settings=settings, truth=paths[3], **options))
+        return read_past_doubts(
+            paths[:3], ReadRequest(settings=settings, truth=paths[3], **options)
+        )
 
     return load
 
@@ -160,7 +162,9 @@ def test_an_array_of_masks_in_another_order_is_doubted(name, order, height, tmp_
         np.savez(tmp_path / model, ids=NAMES, masks=masks)
     np.savez(tmp_path / "gold", **{name: NAMES[order]}, age=MIXED, masks=masks[order])
     settings = Schema(kind="masks", answer=("masks",))
-    reading = read_on_trust(tmp_path, ReadRequest(settings=settings, truth=tmp_path / "gold.npz"))
+    reading = read_past_doubts(
+        tmp_path, ReadRequest(settings=settings, truth=tmp_path / "gold.npz")
+    )
     assert np.array_equal(reading.truth.values, masks) != bool(doubts_of(reading))
 
 
@@ -195,7 +199,7 @@ def test_the_index_of_answers_in_python_has_ids_too(index, column, tmp_path):
     truth[::-1].to_csv(tmp_path / "gold.csv", index=False)
     answers = [truth.set_index(column)["price"].rename_axis(index)] * 3
     request = ReadRequest(settings=Schema(kind="numbers"), truth=tmp_path / "gold.csv")
-    assert outcome(read_on_trust(answers, request)) == (True, "")
+    assert outcome(read_past_doubts(answers, request)) == (True, "")
 
 
 @pytest.mark.slow
@@ -280,7 +284,7 @@ def test_shuffled_classes_under_other_ids_are_never_wrong_in_silence(ending, tmp
         else:
             getattr(truth, f"to_{ending}")(gold, index=False)
         with suppress(DataError):
-            reading = read_on_trust(outputs, ReadRequest(truth=gold))
+            reading = read_past_doubts(outputs, ReadRequest(truth=gold))
             is_by_position = true_classes(reading) == [*truth["label"]]
             assert is_by_position == ("but its column id seems" in doubts_of(reading))
             warned += is_by_position
@@ -314,7 +318,7 @@ def test_the_ids_of_unread_samples_are_not_called_unknown(tmp_path):
         scores = pd.DataFrame(0.1 + 0.7 * np.eye(3)[true], names, TAGS)
         scores.to_csv(tmp_path / f"{model}.csv", index_label="file")
     pd.DataFrame({"file": names, "label": true})[1:].to_csv(tmp_path / "gold.csv", index=False)
-    reading = read_on_trust(tmp_path, ReadRequest(truth=tmp_path / "gold.csv", first=15))
+    reading = read_past_doubts(tmp_path, ReadRequest(truth=tmp_path / "gold.csv", first=15))
     assert (reading.truth.values.tolist(), doubts_of(reading)) == ([-1, *true[1:15]], "")
 
 
@@ -344,7 +348,7 @@ def load_frames(tmp_path):
         paths = [tmp_path / f"{name}.csv" for name in ("ann", "bob", "eve", "gold")]
         for path, frame in zip(paths, [*outputs, truth], strict=True):
             frame.to_csv(path, index=False)
-        return read_on_trust(paths[:3], ReadRequest(settings=Schema(**settings), truth=paths[3]))
+        return read_past_doubts(paths[:3], ReadRequest(settings=Schema(**settings), truth=paths[3]))
 
     return load_frames
 
@@ -409,4 +413,4 @@ def test_a_file_that_is_only_guessed_to_be_the_truth_needs_all_samples(tmp_path)
         scores.to_csv(tmp_path / f"{model}.csv", index_label="file")
     for rows in 24, 23:
         labels(file=NAMES)[:rows].to_csv(tmp_path / "checked.csv", index=False)
-        assert (read_on_trust(tmp_path, ReadRequest()).truth is not None) == (rows == 24)
+        assert (read_past_doubts(tmp_path, ReadRequest()).truth is not None) == (rows == 24)

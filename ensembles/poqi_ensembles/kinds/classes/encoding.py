@@ -38,13 +38,15 @@ class Encoded(NamedTuple):
     """Votes of all models, and what their classes are.
 
     Attributes:
-        kinds: name of each model with scores -> what they are, such as ``logits``.
+        kinds: name of each model with scores -> what they are, also if they only vote.
+        are_votes: True if most models give no scores, so that the others only vote.
         size: the number of classes; 0 if votes are numbers that no list of classes limits.
         ordered: True if class numbers have a meaning, because most models share one order.
     """
 
     answers: NodeAnswers
-    kinds: Mapping[str, str]
+    kinds: Mapping[str, ScoreKind]
+    are_votes: bool
     size: int
     ordered: bool = True
 
@@ -71,7 +73,7 @@ def encoded(job: Encoding) -> Encoded:
     scorers, kinds = _with_kinds([model for model in models if model.role == "scores"], job)
     voters = [model for model in models if model.role == "answer"]
     if len(voters) >= len(scorers):
-        return _of_votes([*voters, *_as_voters(scorers, kinds, voters, job)], job)
+        return _of_votes([*voters, *_as_voters(scorers, kinds, voters, job)], kinds, job)
     classes = common_classes(scorers, job.classes, complaints)
     scorers = complaints.usable(scorers)
     labels = {
@@ -90,9 +92,7 @@ def encoded(job: Encoding) -> Encoded:
         answers = answers._replace(
             scores=partial(_probabilities, job, read, classes, votes.reshape(len(votes), -1))
         )
-    return Encoded(
-        answers, {name: kind.name for name, kind in kinds.items()}, classes.size, classes.ordered
-    )
+    return Encoded(answers, kinds, False, classes.size, classes.ordered)
 
 
 def _check_number_of_scores(models: Sequence[ModelAnswers], samples: int) -> None:
@@ -107,13 +107,15 @@ def _check_number_of_scores(models: Sequence[ModelAnswers], samples: int) -> Non
     check_size("the array of all scores", (len(models), *shapes[(len(models) - 1) // 2]))
 
 
-def _of_votes(models: Sequence[ModelAnswers], job: Encoding) -> Encoded:
+def _of_votes(
+    models: Sequence[ModelAnswers], kinds: Mapping[str, ScoreKind], job: Encoding
+) -> Encoded:
     if job.finds_classes and job.classes:
         models = _with_classes_found(models, job)
     labels, names = numbered_votes(
         models, job.classes, job.complaints, is_described=job.is_described
     )
-    return Encoded(node_answers(job, stacked(job, labels), names), {}, len(names))
+    return Encoded(node_answers(job, stacked(job, labels), names), kinds, True, len(names))
 
 
 def _with_classes_found(models: Sequence[ModelAnswers], job: Encoding) -> list[ModelAnswers]:
@@ -167,9 +169,7 @@ def _with_kinds(
     if not job.is_described:
         _check_for_tags([model for model in scorers if kinds[model.name].doubt], job)
         _check_for_numbers([one for one in scorers if kinds[one.name].name == "logits"], job)
-    kinds = _like_most(scorers, kinds, job)
-    _warn_of_doubts(scorers, kinds, job)
-    return scorers, kinds
+    return scorers, _like_most(scorers, kinds, job)
 
 
 def _check_for_tags(doubtful: Sequence[ModelAnswers], job: Encoding) -> None:
@@ -214,22 +214,6 @@ def _like_most(
         if doubt or is_short:
             changed[model.name] = ScoreKind("logits", doubt)
     return kinds | changed
-
-
-def _warn_of_doubts(
-    scorers: Sequence[ModelAnswers], kinds: Mapping[str, ScoreKind], job: Encoding
-) -> None:
-    """Say how doubtful scores are read, once for all models with the same doubt."""
-    doubts: dict[str, list[str]] = {}
-    for model in scorers:
-        if (kind := kinds[model.name]).doubt:
-            other = "votes" if model.array.dtype.kind in "iu" else "multilabel"
-            doubts.setdefault(
-                f"{kind.doubt}; they are read as {kind.name}; {setting('kind', other)} votes on "
-                "each number by itself",
-                [],
-            ).append(model.title)
-    job.complaints.warn(*(f"{', '.join(names)}: {doubt}" for doubt, names in doubts.items()))
 
 
 def _best(model: ModelAnswers, kind: ScoreKind, columns: Indices | None, job: Encoding) -> Indices:

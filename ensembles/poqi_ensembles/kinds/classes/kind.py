@@ -26,6 +26,7 @@ from poqi_ensembles.kinds.classes.evaluation import (
     evaluate_by_simulation,
     needs_no_messages,
 )
+from poqi_ensembles.kinds.classes.score_doubts import doubts_about_logits, doubts_about_sums
 from poqi_ensembles.kinds.comparison import TruthComparison
 from poqi_ensembles.kinds.encoding import Encoding
 from poqi_ensembles.kinds.masks.kind import masks_of_arrays
@@ -39,23 +40,33 @@ from poqi_runner.voting.weights import weights_of
 
 def read(aligned: AlignedAnswers) -> LoadedAnswers:
     """Encode votes and scores, and the true labels."""
-    job, search = aligned.job, aligned.search
+    job = aligned.job
     encoding = encoded(job)
-    usual = next(iter(encoding.kinds.values()), "votes")
+    reading = _with_truth(aligned, encoding)
+    faults = aligned.search.request.faults
+    job.complaints.warn(*doubts_about_sums(job, encoding.kinds, reading, faults))
+    job.complaints.warn(*doubts_about_logits(job, encoding.kinds, reading))
+    return reading
+
+
+def _with_truth(aligned: AlignedAnswers, encoding: Encoded) -> LoadedAnswers:
+    job, search = aligned.job, aligned.search
+    kinds = {} if encoding.are_votes else {name: one.name for name, one in encoding.kinds.items()}
+    usual = next(iter(kinds.values()), "votes")
     voters = {model.name: "votes" for model in search.models}
-    sources = aligned.sources(usual, voters | {**encoding.kinds})
+    sources = aligned.sources(usual, voters | kinds)
     votes = encoding.answers.votes
     if len(votes.shape) > 2:  # Each answer has turned out to be a whole picture.
         return masks_of_arrays(aligned, encoding.answers, sources)
     if aligned.has_schema and not isinstance(votes, SparseVotes):
         encoding = _without_other_orders(job, encoding, votes)
-    answers, kinds, count, ordered = encoding
-    if not (kinds or job.kind or job.classes) and (doubt := doubt_about_numbers(answers)):
+    answers, _, are_votes, count, ordered = encoding
+    if are_votes and not (job.kind or job.classes) and (doubt := doubt_about_numbers(answers)):
         job.complaints.warn(doubt)
     count = count or max(
         2, 1 + int((votes.label if isinstance(votes, SparseVotes) else votes).max(initial=0))
     )
-    truth = true_labels(search, Known.of(answers, count, ordered, are_votes=not kinds))
+    truth = true_labels(search, Known.of(answers, count, ordered, are_votes=are_votes))
     if truth is not None and truth.never_predicted:
         answers = answers._replace(
             classes=(*(answers.classes or range(count)), *truth.never_predicted)
@@ -73,7 +84,7 @@ def _without_other_orders(job: Encoding, encoding: Encoded, votes: Indices) -> E
     if not odd:
         return encoding
     naming = [model for model in job.complaints.usable(job.models) if model.classes]
-    if not encoding.kinds or odd != naming:
+    if encoding.are_votes or odd != naming:
         for question in dict.fromkeys(map(_question_about_order, odd)):
             names = ", ".join(one.name for one in odd if _question_about_order(one) == question)
             job.complaints.warn(f"{names}: agrees with the others only by chance{question}")

@@ -20,8 +20,9 @@ from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.protocols.rules import most_faults
 from poqi_ensembles.formats.cells import is_number_or_missing
 from poqi_ensembles.formats.coded import Coded, Indices, text_of
+from poqi_ensembles.kinds.class_spellings import doubts_about_strangers
 from poqi_ensembles.reading.answers import Complaints, ModelAnswers, most, usual
-from poqi_ensembles.reading.doubts import Doubt
+from poqi_ensembles.reading.doubts import Doubt, topic_for
 from poqi_ensembles.reading.spelling import are_consecutive_in_any_order, classes_of_labels
 from poqi_runner.errors import DataError, setting
 
@@ -135,6 +136,7 @@ def _in_given_classes(
     unknown = {
         name: [own[t] for t in own if t not in numbers and t != "-1"] for name, own in said.items()
     }
+    complaints.warn(*doubts_about_strangers(unknown, classes, len(models)))
     is_common = most(unknown.values())
     for one in models:
         if unknown[one.name]:
@@ -268,13 +270,15 @@ def _keys(said: Mapping[str, _Said]) -> tuple[dict[str, str], tuple[str, ...]]:
         twice = {keys[text]: text for text in own if first.setdefault(keys[text], text) != text}
         for key, text in twice.items():
             both.setdefault(key, []).append((name, first[key], text))
-    apart = {key: users[0] for key, users in both.items() if len(users) > most_faults(len(said))}
+    apart = {key: users for key, users in both.items() if len(users) > most_faults(len(said))}
     warnings = [
         Doubt(
             f"{name} answers {one!r} and {other!r}, which count as different answers; to ignore "
-            f"the spelling, use {setting('kind', 'texts')}"
+            f"the spelling, use {setting('kind', 'texts')}; if they differ, name all with "
+            f"{setting('classes')}",
+            topic=topic_for(1 + len(others), len(said)),
         )
-        for name, one, other in apart.values()
+        for (name, one, other), *others in sorted(apart.values(), key=len, reverse=True)
     ]
     return {text: text if key in apart else key for text, key in keys.items()}, (*warnings[:1],)
 

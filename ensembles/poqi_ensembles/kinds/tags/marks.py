@@ -11,6 +11,7 @@ from poqi_common.words import counted, inflected
 from poqi_core.messages.prediction import ABSTAINS
 from poqi_core.protocols.rules import most_faults
 from poqi_ensembles.formats.coded import Coded, Indices, text_of
+from poqi_ensembles.kinds.class_spellings import doubts_about_strangers
 from poqi_ensembles.reading.answers import Complaints, ModelAnswers, most, usual
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
@@ -131,6 +132,8 @@ def _without_lone_tags(
         # Where a liar is tolerated, a tag of only one model cannot win.
         if most_faults(len(models)) and len(lone) > allowed:
             complaints.warn(f"only {model.name} has the tag {lone[0]!r}, which is left out")
+            shared = (text for text, count in users.items() if count > 1)
+            complaints.warn(*doubts_about_strangers({model.name: lone}, shared, len(models)))
             tags = tuple(tag for tag in tags if users[text_of(tag)] > 1)
         yield tags
 
