@@ -359,12 +359,12 @@ def _label_bytes(axes: Axes, name: str, sizes: Sequence[float]) -> None:
     positive = [size for size in sizes if size] or [1.0]
     powers = range(floor(log10(min(positive))), ceil(log10(max(positive))) + 1)
     ticks = [10.0**power for power in powers]
-    axis, set_scale, set_limits = {
-        "x": (axes.xaxis, axes.set_xscale, axes.set_xlim),
-        "y": (axes.yaxis, axes.set_yscale, axes.set_ylim),
-    }[name]
+    axis, set_scale = (
+        (axes.xaxis, axes.set_xscale) if name == "x" else (axes.yaxis, axes.set_yscale)
+    )
     set_scale("symlog", linthresh=ticks[0] / 2, subs=range(2, 10))
-    set_limits(0.7 * ticks[0] if all(sizes) else -ticks[0] / 8, 1.4 * ticks[-1])
+    limits = 0.7 * ticks[0] if all(sizes) else -ticks[0] / 8, 1.4 * ticks[-1]
+    axes.set(**{f"{name}lim": limits})
     axis.set_ticks([0.0] * (not all(sizes)) + ticks)
     axis.set_major_formatter(EngFormatter(sep=""))
     axis.set_minor_formatter(NullFormatter())

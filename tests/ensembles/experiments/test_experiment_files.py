@@ -199,3 +199,12 @@ def test_the_first_example_of_the_guide_prints_what_it_shows(tmp_path, monkeypat
         for file in (Path("figure.svg"), ROOT / "docs" / "experiment.svg")
     )
     assert words == published
+
+
+@pytest.mark.slow  # Runs experiments.
+def test_the_guides_example_of_seeds_and_sizes_prints_what_it_shows(monkeypatch, capsys) -> None:
+    monkeypatch.setenv("COLUMNS", "80")
+    section = GUIDE.partition("## Seeds and sizes")[2]
+    command, shown = re.findall(r"^```\w+\n(.*?)^```$", section, re.M | re.S)[:2]
+    assert main([*command.replace("\\", "").split()[1:], "--workers", "1"]) == 0
+    assert shown.strip(".\n") in capsys.readouterr().out
