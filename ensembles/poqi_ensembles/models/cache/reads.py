@@ -323,7 +323,7 @@ def _note_listing(folder: object) -> None:
     """Note the files in a folder, unless glob lists it, of which only the matches count."""
     is_glob = any(frame.f_globals.get("__name__") == "glob" for frame in islice(_frames(), 1))
     if isinstance(folder, str | bytes | os.PathLike) and not is_glob:
-        with suppress(OSError, ValueError), os.scandir(folder) as entries:
+        with suppress(OSError, ValueError), os.scandir(os.fsdecode(folder)) as entries:
             _note_seen(entry.path for entry in entries if entry.is_file())
 
 
