@@ -1,14 +1,15 @@
-"""A warning says if the replies of one class have no vote, while those of another have."""
+"""A stop, or for one voter a warning, says if the replies of one class have no vote, while those of another have."""
 
 import pytest
 
-from tests.ensembles.helpers.read_files import vote_and_warnings
+from tests.ensembles.helpers.read_files import doubt_about, vote_and_warnings
 
 SENTIMENTS = ["negative", "positive"]
 
 
 def said_about(replies, classes=SENTIMENTS):
-    warnings = vote_and_warnings(replies, kind="texts", classes=classes)[1]
+    doubt = doubt_about(replies, kind="texts", classes=classes)
+    warnings = [doubt] if doubt else vote_and_warnings(replies, kind="texts", classes=classes)[1]
     return " ".join(warning for warning in warnings if "tilts" in warning)
 
 
@@ -27,6 +28,7 @@ def test_a_class_that_loses_its_replies_is_named(lost, kept, classes):
     said = said_about([[lost]] * 3 + [[kept]] * 2, classes)
     assert f"replies that mention {classes[0]!r} have no vote, such as {lost!r}" in said
     assert said.startswith("3 of the ")
+    assert doubt_about([[lost]] * 3 + [[kept]] * 2, kind="texts", classes=classes)
 
 
 def test_one_model_can_lose_a_class_by_its_own_form():
@@ -63,7 +65,7 @@ def test_a_regex_can_lose_a_class(unread, negative, positive, is_named):
     replies = ["Label - negative"] * unread + ["Label: negative"] * negative
     replies += ["Label: positive"] * positive
     options = {"kind": "texts", "classes": SENTIMENTS, "extract": r"Label: (\w+)"}
-    said = " ".join(vote_and_warnings({"ann": replies}, **options)[1])
+    said = doubt_about({"ann": replies}, **options)
     assert ("is extracted, and no vote is for 'negative'" in said) == is_named
 
 

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from functools import cache
 
 from poqi_ensembles.kinds.texts.options import mentioned_option
-from poqi_ensembles.reading.doubts import Doubt
+from poqi_ensembles.reading.doubts import Doubt, topic_for
 from poqi_runner.errors import setting
 
 _FEWEST_LOST, _LEAST_SHARE = 2, 0.25
@@ -40,11 +40,13 @@ def doubts_about_lost_classes(
         all_kept += kept
     for whose, (lost, kept) in ({"": (all_lost, all_kept)} | counts).items():
         if (option := _lost_class(lost, kept)) is not None:
+            losers = 1 if whose else sum(option in own for own, _ in counts.values())
             yield (
                 Doubt(
                     f"{lost[option]:,} of the {lost[option] + kept[option]:,} replies{whose} that "
                     f"mention {option!r} have no vote, such as {examples[whose, option][-200:]!r}, "
-                    f"which tilts the vote; {setting('extract', 'REGEX')} says where a verdict is"
+                    f"which tilts the vote; {setting('extract', 'REGEX')} says where a verdict is",
+                    topic=topic_for(losers, len(names)),
                 )
             )
             return
