@@ -4,7 +4,7 @@ Data goes down once.  Files and objects become tables; a schema, which the user 
 proposes, selects each model's answers; these are aligned by name, and encoded as their kind needs.
 """
 
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import replace
 from functools import partial
@@ -18,9 +18,10 @@ from poqi_ensembles.formats.csv import lines_in
 from poqi_ensembles.formats.json import table_of_document
 from poqi_ensembles.formats.table import Table
 from poqi_ensembles.guessing.axes import with_doubt_about_models
-from poqi_ensembles.guessing.contents import describe_contents
+from poqi_ensembles.guessing.contents import with_offers
 from poqi_ensembles.guessing.entries import descriptions_among, table_of_entries, voters_called_true
 from poqi_ensembles.guessing.label_studio import are_tasks
+from poqi_ensembles.guessing.offers import Reader
 from poqi_ensembles.guessing.tables import read_tables
 from poqi_ensembles.kinds.assembly import no_vote_for
 from poqi_ensembles.kinds.boxes.tables import has_boxes
@@ -106,10 +107,43 @@ def read(
             know how, the message lists the fields, and offers schemas.
     """
     request = request or ReadRequest()
+    paths = paths_in(source, request.kind)
+    fresh = _repeatable(source)
+
+    def read_on_trial(files: Sequence[Path], schemas: tuple[Schema, ...]) -> LoadedAnswers:
+        own = request._replace(schemas=schemas or request.schemas)
+        return _read(files or fresh(), files or paths, own, unwatched, None)
+
+    return _read(fresh(), paths, request, progress, read_on_trial)
+
+
+def _repeatable(source: object) -> Callable[[], object]:
+    """Return a function that gives ``source`` anew, although its iterators run only once."""
+    if isinstance(source, Iterator):
+        entries = [[*one] if isinstance(one, Iterator) else one for one in source]
+        return partial(iter, entries)
+    if isinstance(source, Mapping) and _has_iterators(source.values()):
+        source = {k: [*one] if isinstance(one, Iterator) else one for k, one in source.items()}
+    elif isinstance(source, list | tuple) and _has_iterators(source):
+        source = [[*one] if isinstance(one, Iterator) else one for one in source]
+    return lambda: source
+
+
+def _has_iterators(entries: Iterable[object]) -> bool:
+    return any(issubclass(kind, Iterator) for kind in {*map(type, entries)})
+
+
+def _read(
+    source: object,
+    paths: Sequence[Path],
+    request: ReadRequest,
+    progress: ReadProgress,
+    trial: Reader | None,
+) -> LoadedAnswers:
+    """Read ``source``, or its ``paths``; a stop has offers if there is a ``trial`` for them."""
     said = request.schemas[0].given.keys() if len(request.schemas) == 1 else frozenset[str]()
     if said and said <= OF_LABELS:  # The answers' own schema still counts.
         request = request._replace(schemas=(), settings=request.parts[0])
-    paths = paths_in(source, request.kind)
     if paths and isinstance(source, Mapping):
         request = request._replace(file_names=dict(zip(paths, map(str, source), strict=True)))
     if isinstance(source, AskedModels):
@@ -120,9 +154,9 @@ def read(
         classes = lines_in(root_of(paths) / names[0], request.parts[0].dialect.encoding)
         request = request._replace(classes=tuple(classes))
     by_schema = (
-        partial(_read_files, source, paths, request, progress)
+        partial(_read_files, source, paths, request, progress, trial)
         if paths
-        else partial(_read_objects, source, request)
+        else _offering(trial, (), request)(partial(_read_objects, source, request))
     )
     if request.kind in ("boxes", "masks"):
         pictures = GivenPictures(source, paths, request, progress, by_schema)
@@ -150,19 +184,23 @@ def _with_inputs(reading: LoadedAnswers, inputs: InputSet) -> LoadedAnswers:
 
 
 def _read_files(
-    source: object, paths: Sequence[Path], request: ReadRequest, progress: ReadProgress
+    source: object,
+    paths: Sequence[Path],
+    request: ReadRequest,
+    progress: ReadProgress,
+    trial: Reader | None,
 ) -> LoadedAnswers:
     """Read answers that are in files."""
     held = source.arrays if isinstance(source, AskedModels) else {}
     if isinstance(source, AskedModels) and held:
         files = files_of(source.files, held, source.inputs, request)
     else:
-        with _showing_contents(paths, request):
+        with _offering(trial, paths, request):
             files = files_in(paths, request, progress)
     tables = [table for table in files.tables if table.columns]
     may_be_boxes = tables and not request.parts[0].role and request.kind != "masks"
     if may_be_boxes and 2 * sum(map(has_boxes, tables)) >= len(tables):
-        with _showing_contents(paths, request, tables):
+        with _offering(trial, paths, request, tables):
             return ANSWER_KINDS["boxes"].read(GivenPictures(source, paths, request, progress))
     request, versions = described(files, request, held)
     columns = {tuple(column.name for column in table.columns) for table in files.tables}
@@ -176,24 +214,26 @@ def _read_files(
             with suppress(DataError):
                 return read_tables(files, request, unread.pop())
         files = files_in(paths, request._replace(first=None), progress)
-    with _showing_contents(paths, request, files.tables):
+    with _offering(trial, paths, request, files.tables):
         reading = read_tables(files, request)
     return replace(with_own_labels(reading, files), versions=versions)
 
 
 @contextmanager
-def _showing_contents(
-    paths: Sequence[Path], request: ReadRequest, opened: Sequence[Table] = ()
+def _offering(
+    trial: Reader | None, paths: Sequence[Path], request: ReadRequest, opened: Sequence[Table] = ()
 ) -> Iterator[None]:
-    """Add what the files hold to the refusal of a guess; ``opened`` need not be read again."""
+    """Add the offers to the stop of a guess; ``opened`` has the tables that have been read."""
     try:
         yield
     except DataError as error:
+        if trial is None or isinstance(error, RequestError | TooLargeError):
+            raise
         if isinstance(error, NoFilesError) and request.kind is None and hold_pictures(paths):
             extend_message(error, f"; if these are masks, use {setting('kind', 'masks')}")
-        if not request.parts[0].role and not isinstance(error, RequestError | TooLargeError):
-            extend_message(error, describe_contents(paths, request.parts[0].dialect, opened))
-        raise
+        if request.parts[0].role:
+            raise
+        raise with_offers(error, paths, request, opened, trial) from error.__cause__
 
 
 def _read_objects(source: object, request: ReadRequest) -> LoadedAnswers:

@@ -20,16 +20,18 @@ from poqi_ensembles.formats.coded import text_of
 from poqi_ensembles.formats.header import is_unnamed
 from poqi_ensembles.formats.registry import read_tables, stem_of
 from poqi_ensembles.formats.table import Table
+from poqi_ensembles.guessing.questions import QuestionError
 from poqi_ensembles.guessing.truth import find_truth
 from poqi_ensembles.kinds.assembly import Found
 from poqi_ensembles.reading.answers import most
+from poqi_ensembles.reading.doubts import Rival
 from poqi_ensembles.reading.fields import select
 from poqi_ensembles.reading.file_patterns import pattern_of, with_ignored
 from poqi_ensembles.reading.files import GivenFiles
 from poqi_ensembles.reading.names import has_answers
 from poqi_ensembles.reading.own_results import has_agreed_labels
 from poqi_ensembles.reading.request import ReadRequest
-from poqi_ensembles.reading.schema import Schema, to_choose_from
+from poqi_ensembles.reading.schema import Schema
 from poqi_runner.errors import DataError
 
 LAYOUT = "an export of Label Studio"
@@ -155,9 +157,9 @@ def proposed_for_exports(given: GivenFiles, request: ReadRequest) -> Found | Non
     control = _chosen(form.controls(paired), base.over(paired), request, files, title)
     schema = _for_request(_joined(control, base.over(paired)), request)
     if is_split and not request.parts[0].sample:
-        doubt = f"{title}, but no task has the same data in two exports, so none has two votes."
-        offer = to_choose_from({f"if {likely.sample[0]} alone names the tasks": [schema]})
-        raise DataError("\n".join([doubt, *offer]))
+        doubt = f"{title}, but no task has the same data in two exports, so none has two votes"
+        rival = Rival(f"if {likely.sample[0]} alone names the tasks", (schema,))
+        raise QuestionError(doubt, tables[0], [rival], files, request)
     models, used = select([schema], files.tables)
     if len(models) == 1:
         files.warnings.append(f"{tables[0].path} has only one annotator, so nothing is voted on")
@@ -554,9 +556,9 @@ def _chosen(
             f"{', '.join(_VOTES)} for a whole task"
         )
     if len(usable) > 1:
-        offers = {f"for {one.name}": [_joined(one, base)] for one in usable[:10]}
-        doubt = f"{title}, with several questions: {listed(usable)}."
-        raise DataError("\n".join([doubt, *to_choose_from(offers)]))
+        rivals = [Rival(f"for {one.name}", (_joined(one, base),)) for one in usable[:10]]
+        doubt = f"{title}, with several questions: {listed(usable)}"
+        raise QuestionError(doubt, files.tables[0], rivals, files, request)
     if rest := [one for one in wanted if one is not usable[0]]:
         files.warnings.append(f"the vote is on {usable[0].name}, and not on {listed(rest)}")
     return usable[0]

@@ -1,8 +1,9 @@
 """Ask the user: list the fields, and offer the readings as schemas, or else one to fill in."""
 
 import re
-from collections.abc import Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 
+from poqi_common.terminal import printable
 from poqi_common.terminal import table as text_table
 from poqi_common.words import first_of
 from poqi_ensembles.errors import AmbiguousKindError, OneNumberError, extend_message
@@ -17,12 +18,16 @@ from poqi_ensembles.reading.field_list import values_by_path
 from poqi_ensembles.reading.file_patterns import pattern_of
 from poqi_ensembles.reading.files import GivenFiles
 from poqi_ensembles.reading.paths import path_of
+from poqi_ensembles.reading.request import ReadRequest
 from poqi_ensembles.reading.schema import Schema, how_to_give, to_choose_from, written
 from poqi_runner.arrays import TooLargeError
 from poqi_runner.errors import DataError, RequestError, setting
 
 _MOST_FIELDS = 100
 """Maximum number of fields that a question lists."""
+
+_OPTION = r"(--\w+ |=)[^;]*$"
+"""Pattern for an option at the end of a sentence."""
 
 _HINTS_FOR_ONE_TABLE = (
     '# For a column for each model, leave out model, and let answer be "{model}" or their list.',
@@ -61,6 +66,33 @@ _KINDS = {
 }
 
 
+class QuestionError(LayoutError):
+    """Stop of a guess, with the readings that may be right; none of them has been tried yet.
+
+    Attributes:
+        files: the tables, and ``request`` what the user has said about them.
+        spare: the readings that count only if all ``rivals`` have flaws.
+        keys: the columns that may not vote.
+        refusal: the error that stands in its place if there is nothing to offer.
+    """
+
+    def __init__(
+        self,
+        cause: str,
+        table: Table,
+        rivals: Sequence[Rival],
+        files: GivenFiles,
+        request: ReadRequest,
+        spare: Sequence[Rival] = (),
+        keys: Collection[str] = (),
+        refusal: DataError | None = None,
+    ) -> None:
+        # A full stop would be copied with an option.
+        super().__init__(cause + ("" if re.search(_OPTION, cause) else "."), table, rivals)
+        self.files, self.request = files, request
+        self.spare, self.keys, self.refusal = spare, keys, refusal
+
+
 def _fields(table: Table) -> list[str]:
     """List the fields of a table, each with its number of values and the first of them."""
     fields = [*values_by_path(table)]
@@ -93,14 +125,14 @@ def _about_tags(table: Table) -> list[str]:
 
 
 def asked(
-    doubt: str, table: Table, files: GivenFiles, offers: Mapping[str, Sequence[Schema]]
-) -> DataError:
-    """Complete a doubt about a table with its fields, and with the schemas ``offers``."""
-    end = "" if re.search(r"(--\w+ |=)[^;]*$", doubt) else "."  # It would be copied with an option.
-    lines = [doubt + end, *_about_tags(table), *_fields(table)]
+    question: QuestionError, offers: Mapping[str, Sequence[Schema]], remarks: Sequence[str]
+) -> list[str]:
+    """Return the lines below a question: its fields, the ``offers``, and a schema to fill in."""
+    table = question.table
+    lines = [*_about_tags(table), *_fields(table)]
+    lines += [*map(printable, remarks), ""] if remarks else []
     lines += [*to_choose_from(offers), ""] if offers else []
-    lines += _template(table, files)
-    return LayoutError("\n".join(lines), table)
+    return lines + _template(table, question.files)
 
 
 def _template(table: Table, files: GivenFiles) -> list[str]:

@@ -201,7 +201,8 @@ def _doubts(guess: Sequence[Schema], name: str, column: Sequence[_Names]) -> Ite
     if _are_paths(first.texts) and not _are_shared(column, _count_users(column)):
         keys = keys._replace(extract=(("sample", _STEM),))  # Each model has a folder of its own.
     schemas = tuple(map(keys.over, guess))
-    yield Doubt(clash.describe(name, key), [Rival(f"if {name} names the samples", schemas)])
+    rival = Rival(f"if {name} names the samples", schemas)
+    yield Doubt(clash.describe(name, key), [rival], is_fatal=True)
 
 
 def _are_counts(clash: _Clash) -> bool:

@@ -5,6 +5,7 @@ import shlex
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from itertools import islice
 from pathlib import Path
 
@@ -19,7 +20,7 @@ from poqi_ensembles.formats.registry import (
 )
 from poqi_ensembles.formats.table import Table, TableOptions
 from poqi_ensembles.reading.answers import most, usual
-from poqi_ensembles.reading.doubts import Doubt
+from poqi_ensembles.reading.doubts import Doubt, Rival
 from poqi_ensembles.reading.folders import is_labels, tables_in
 from poqi_ensembles.reading.names import ColumnRole, role_by_name
 from poqi_ensembles.reading.schema import Schema, as_argument
@@ -48,6 +49,13 @@ _FAR_MORE = 3
 """Factor from which folders have far more samples than the files beside them."""
 
 _MODEL = "{model}"
+
+
+@dataclass(frozen=True)
+class FilesRival(Rival):
+    """A reading of other files or folders than those that were read."""
+
+    paths: tuple[Path, ...] = ()
 
 
 def may_have_answers(path: Path) -> bool:
@@ -125,8 +133,8 @@ def doubts_about_folders(folders: Sequence[Path], read: Sequence[Table]) -> list
     return [
         Doubt(
             f"the files that are read have {counted(samples, 'row')}, but {len(paths):,} folders "
-            f"that are left out have {rows:,}; if these are the models, use "
-            f"{spell_selection(paths)}"
+            f"that are left out have {rows:,}; if these are the models, name their files",
+            [FilesRival("if these are the models", paths=(*paths,))],
         )
     ]
 

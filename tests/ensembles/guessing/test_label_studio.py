@@ -239,7 +239,7 @@ def test_the_user_says_whether_files_in_other_folders_are_one(form: str, tmp_pat
         for row, task in enumerate(tasks):
             task["data"] = {"image": f"/home/{name}/{row}.png"}
         exported(tasks, tmp_path, form, name)
-    (together,) = offered_for(tmp_path, "no task has the same data in two exports")
+    together, _ = offered_for(tmp_path, "no task has the same data in two exports")
     assert vote_on(tmp_path, schema=together).answers.tolist() == MAJORITY
 
 

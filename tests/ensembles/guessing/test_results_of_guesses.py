@@ -100,7 +100,8 @@ def test_no_model_votes_twice_unseen(seed: int, twin: str, doubled: int, tmp_pat
     )
     if doubled > 1:
         parsed, every = offered_for(path, "one model may vote twice")
-        assert {*every["answer"]} == {*votes, *twins}
+        # With the raw twins as voters, their spellings would stop the vote.
+        assert {*every["answer"]} == ({"?"} if twin == "raw" else {*votes, *twins})
         assert sorted((votes | twins)[name] for name in parsed["answer"]) == sorted(votes.values())
     else:
         said = doubt_about(path).partition("\n")[0] or " ".join(vote_and_warnings(path)[1])

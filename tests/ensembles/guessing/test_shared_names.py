@@ -224,9 +224,15 @@ def test_cells_that_need_not_be_names_may_differ(case, tmp_path):
     ("form", "stem"), [("n{fold}x{row}.png", False), ("runs/{model}/n{fold}x{row}.png", True)]
 )
 def test_the_offer_drops_only_folders_that_are_a_models_own(form, stem, tmp_path):
-    schema = offered_for(write(tmp_path, panel("thing", in_two_folds(form))))[0]
-    assert ("extract" in schema) == stem
-    assert len(vote_on(tmp_path, schema=schema).answers) == 2 * ROWS
+    def shuffled(model, row):
+        name = (row + 7 * (model // 2)) % ROWS
+        return form.format(model=model, fold=0, row=name)
+
+    schema = offered_for(write(tmp_path, panel("thing", shuffled)))[0]
+    assert (schema["sample"], "extract" in schema) == ("thing", stem)
+    # Models of two folds have only half of the samples each, and the guess would mix these.
+    (template,) = offered_for(write(tmp_path, panel("thing", in_two_folds(form))), "thing names")
+    assert template["answer"] == "?"
 
 
 @pytest.mark.slow

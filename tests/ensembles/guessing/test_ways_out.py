@@ -176,10 +176,11 @@ def test_each_selection_gives_its_group_and_no_other_file(capsys, monkeypatch, t
             rows = int(random.integers(2, 9))
             start, end = random.choice(["a", "a b", "$a", "a*", "[a]", "deep/a"], 2)
             place = f"x/y/{start}{number}{end[-1] if seed % 2 else f'_{rows}'}.csv"
-            groups.setdefault(rows, set()).add(write(place, loss=range(rows)))
+            groups.setdefault(rows, set()).add(write(place, id=IDS[:rows], y_pred=TRUE[:rows]))
         said = said_about(capsys, FOLDER)
         selected = [{*in_a_shell(one)} for one in re.findall(r"--outputs (.*)", said)]
-        assert selected == [groups[rows] for rows in sorted(groups, reverse=True)[:5]]
+        longest = [groups[rows] for rows in sorted(groups, reverse=True)[:5]]
+        assert selected == [files for files in longest if len(files) > 1]
         assert (f"and {len(groups) - 5} more group" in said) == (len(groups) > 5)
 
 
@@ -195,12 +196,12 @@ def test_all_files_are_accounted_for():
     said = refusal_of(FOLDER)
     for part in (
         "of the models: 4 files of 60 rows: y_pred, id, y_true --outputs",
-        "1 file of 60 rows: an array of floats (60, 2) --outputs",
-        "1 file of 60 rows: an array --outputs",
+        f"1 file of 60 rows: an array of floats (60, 2) {FOLDER}/p.npy",
+        f"1 file of 60 rows: an array {FOLDER}/q.npy",
         f"1 file written by PoQI: {FOLDER}/agreed.npy",
         f"1 file named like true labels: {FOLDER}/labels.npy",
         f"1 file not readable as a table: {FOLDER}/broken.npz",
-        "3 files without a known extension: .pkl (2), none (1) You can",
+        "3 files without a known extension: .pkl (2), none (1)",
     ):
         assert part in said
     assert said.endswith(
@@ -224,7 +225,6 @@ def test_python_gets_a_selection_that_it_can_pass():
     pattern, *_ = re.findall(r"sorted\(glob.glob\((.*)\)\)", str(refusal.value))
     files = sorted(glob.glob(literal_eval(pattern)))  # noqa: PTH207
     assert vote_on(files).nodes == tuple(f"{name}_test" for name in "abcd")
-    assert repr([str(FOLDER / "metrics.csv")]) in str(refusal.value)
 
 
 @pytest.mark.parametrize(

@@ -62,7 +62,7 @@ def test_so_does_the_advice_for_folders_with_several_files(names, advised):
 
 def advised_files():
     said = doubt_about("runs")
-    found = re.search("if these are the models, use (.*])", said)
+    found = re.search(r"if these are the models.*?^    (\[[^\n]*])$", said, re.M | re.S)
     return found and literal_eval(found[1])
 
 
@@ -91,7 +91,7 @@ def test_only_several_folders_with_far_more_samples_are_advised():
     save("b", "out", VOTES[:29])
     assert not advised_files()
     save("b", "out")
-    assert "use --outputs runs/a/out.npy runs/b/out.npy " in refusal_of("runs")
+    assert "--outputs runs/a/out.npy runs/b/out.npy " in refusal_of("runs")
     assert "if these are the models" not in screen_of("runs", "--exclude", "a")
     save("a b", "out pred", VOTES[:29])
     assert not advised_files()
@@ -107,10 +107,10 @@ def test_large_files_are_counted_only_by_their_header(monkeypatch):
     save(".", "one two", VOTES[:10])
     save("a b", "out")
     for name in "ab":
-        np.savetxt(f"runs/{name}/pred.csv", VOTES, "%d")
-    assert advised_files()[0] == "runs/a/pred.csv"
+        np.savetxt(f"runs/{name}/pred.csv", np.tile(VOTES, 2), "%d")
+    assert "left out have 60" in doubt_about("runs")
     monkeypatch.setattr("poqi_ensembles.reading.file_advice._MOST_BYTES", 59)
-    assert advised_files()[0] == "runs/a/out.npy"
+    assert "left out have 30" in doubt_about("runs")
 
 
 @pytest.mark.parametrize(
@@ -192,4 +192,4 @@ def test_a_pattern_replaces_over_80_characters_if_it_matches_no_more(lengths, ot
 def test_a_pattern_is_quoted_for_the_shell_except_for_its_stars():
     save(".", "one two", VOTES[:10])
     save("a b c d e", "out(1)")
-    assert "use --outputs runs/*'/out(1).npy' " in refusal_of("runs")
+    assert "--outputs runs/*'/out(1).npy' " in refusal_of("runs")
