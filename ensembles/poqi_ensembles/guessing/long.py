@@ -318,7 +318,8 @@ def layouts_with_number_in_each_row(
         if len(values) > _FEW and _have_two_sides(thinned(other_columns[other]), rows)
     }
     schema = Schema(scores=paths_of(name), classes=_two_classes(name, shared.labels))
-    yield TableLayout.of_scores(f"the second of two classes in {name}", schema, [rows], sides)
+    what = f"the second of two classes in {name or 'an array'}"
+    yield TableLayout.of_scores(what, schema, [rows], sides)
 
 
 def _is_one_word(labels: Collection[str]) -> bool:

@@ -180,7 +180,7 @@ def _groups(
     for group in _legends(groups):
         groups.remove(group)
         failed += [(table, DataError("it has no scores")) for table in group.tables]
-    _sort_out_failed(failed, [table for group in groups for table in group.tables], files)
+    _sort_out_failed(failed, [table for group in groups for table in group.tables], files, shared)
     return groups
 
 
@@ -219,24 +219,41 @@ def _legends(groups: Sequence[_Group]) -> list[_Group]:
 
 
 def _sort_out_failed(
-    failed: Sequence[tuple[Table, DataError]], read: Sequence[Table], files: GivenFiles
+    failed: Sequence[tuple[Table, DataError]],
+    read: Sequence[Table],
+    files: GivenFiles,
+    shared: SharedColumns,
 ) -> None:
     """Leave out the tables without a layout, unless they look like models, which then fail.
 
     Raises:
         DataError: half of the models have failed.
     """
-    faults = []
+    faults, left_out = [], []
     for table, fault in failed:
         if table.sheet and any(table.path == one.path for one in read):
             files.warnings.append(f"{table.path}: the sheet {table.sheet} is left out")
         elif read and files.in_folder and not _is_like(table, read):
-            files.leave_out(table.path, str(fault))  # A folder also has logs and settings.
+            left_out.append((table, fault))  # A folder also has logs and settings.
         else:
-            faults.append(fault)
+            faults.append((table, fault))
             files.failed[table.place] = fault
     if faults and len(files.failed) >= len({table.place for table in read}):
-        raise faults[0]
+        raise faults[0][1]
+    for table, fault in left_out:
+        files.leave_out(table.path, str(_own_fault(table, fault, shared)))
+    files.failed |= {table.place: _own_fault(table, fault, shared) for table, fault in faults}
+
+
+def _own_fault(table: Table, fault: DataError, shared: SharedColumns) -> DataError:
+    """Return why one table has no layout; ``fault`` can be about another one with its columns."""
+    if str(table.path) in str(fault):
+        return fault
+    try:
+        _layout_of(replace(shared, group=[table]), None)
+    except DataError as error:
+        return error
+    return DataError(f"{table.path} has the columns of other files, and no layout fits them all")
 
 
 def _with_model_column(
