@@ -27,7 +27,7 @@ def assert_alike(rows, others):
 @pytest.mark.parametrize("vary", [["liars"], ["order", "liars"]])
 def test_each_seed_is_the_experiment_that_the_result_names(vary, drawn, experiment, tmp_path):
     scores, truth = drawn(models=5)
-    design = {"methods": ["hardened", "weighted_average", "experiments"], "attacks": "random"}
+    design = {"methods": ["majority", "weighted_average", "experiments"], "attacks": "random"}
     # The store has the runs without draws, and none of them may be taken.
     experiment(scores, truth, **design, liars=[0, 1], seeds=3)
     found = experiment(scores, truth, **design, liars=[0, 1], seeds=3, vary=vary)
