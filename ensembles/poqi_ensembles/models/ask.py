@@ -1,15 +1,13 @@
-"""Run models on inputs, one model after the other, and keep their answers in files."""
+"""Run models on inputs, and keep their answers in files."""
 
-import gc
 import os
 import re
 import sys
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import nullcontext, redirect_stdout, suppress
+from contextlib import redirect_stdout, suppress
 from dataclasses import replace
 from functools import cache as once
 from functools import partial
-from itertools import groupby
 from pathlib import Path
 from typing import NamedTuple
 from warnings import warn
@@ -25,11 +23,12 @@ from poqi_ensembles.models.asking.answering import AnsweringModel, Job, ModelPro
 from poqi_ensembles.models.asking.calling import CalledModel
 from poqi_ensembles.models.asking.chatting import ChatModel
 from poqi_ensembles.models.asking.checks import Outlook, check_classes, module_of
+from poqi_ensembles.models.asking.groups import answer_in_groups
 from poqi_ensembles.models.cache.order import record_order
 from poqi_ensembles.models.cache.reads import Dependencies
 from poqi_ensembles.models.cache.replies import claim_replies, keep_replies
 from poqi_ensembles.models.cache.weights import WeightFiles, folder_of
-from poqi_ensembles.models.functions import FreshImport, file_of
+from poqi_ensembles.models.functions import file_of
 from poqi_ensembles.models.images.preparation import Preparation
 from poqi_ensembles.models.inputs.input_set import InputSet
 from poqi_ensembles.models.inputs.leaks import describe_leak
@@ -132,7 +131,8 @@ def ask(
         device: where models of torch, Hugging Face and ONNX run, such as ``"cuda:1"``.
         prepare: how models of torch and ONNX get images: a dict with ``resize``,
             ``interpolation``, ``crop``, ``scale``, ``mean`` and ``std``; or a transform of Pillow
-            images.  A network needs it unless the steps come with its weights.
+            images, which several threads call.  A network needs it unless the steps come with
+            its weights.
         prompt: for chat models, a text with ``{input}`` or the names of columns, or its file.
         system: for chat models, the system prompt, or its file.
 
@@ -220,18 +220,10 @@ def ask_in_turn(
         for name in waiting:
             waiting[name].greet()
     done: dict[str, ModelProgress] = {}
-    for module, names in groupby(named, lambda name: module_of(named[name])):
-        with FreshImport(module) if module else nullcontext() as imported:
-            for name in names:
-                is_pickle = isinstance(model := named[name], str) and form_of(model) == "joblib"
-                with FreshImport("") if is_pickle else nullcontext(imported) as own:
-                    done[name] = waiting.pop(name).run(own)
-                tell(done[name])
-                was_loaded = isinstance(model, str) and done[name].was_loaded
-                if was_loaded and (not module or done[name].preparation):
-                    gc.collect()  # Networks often refer to themselves.
-        if module:
-            gc.collect()
+    for progress in answer_in_groups(waiting, inputs, job):
+        done[progress.name] = progress
+        tell(progress)
+    done = {name: done[name] for name in named}
     arrays = {name: own.arrays for name, own in done.items()}
     if inputs.label_names is not None and inputs.truth:
         truth, warning = labels_of_data_set(inputs, arrays.values(), classes)

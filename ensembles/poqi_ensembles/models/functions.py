@@ -4,11 +4,12 @@ import ast
 import os
 import re
 import sys
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from contextlib import suppress
 from importlib import import_module, invalidate_caches
 from importlib.machinery import PathFinder
 from pathlib import Path
+from types import ModuleType
 from warnings import catch_warnings
 
 from poqi_ensembles.models.cache.reads import Reads, is_installed, is_users
@@ -134,10 +135,11 @@ def file_of(model: str) -> Path | None:
 
 
 class FreshImport:
-    """Context in which a module is imported as it is on disk, and after which it is forgotten.
+    """Context in which a module is imported as it is on disk, and outside which it is hidden.
 
-    Forgetting the module frees the networks that it has loaded.  The libraries that it imports
-    stay, so that the next model need not import them again.
+    So models that are in memory together do not share the user's modules.  The context can be
+    entered again, until the modules are forgotten, which frees the networks that they have loaded.
+    The libraries that they import stay, so that the next model need not import them again.
     """
 
     def __init__(self, module: str) -> None:
@@ -150,36 +152,47 @@ class FreshImport:
         self._modules = set() if is_library or module == "__main__" else {module}
         self._searched: set[str] = set()
         """Files in which the names of other files have been looked for."""
+        self._hidden: dict[str, ModuleType] = {}
         self.reads = Reads()
 
     def __enter__(self) -> FreshImport:
         self._before = {**sys.modules}
         for name in self._modules:
             sys.modules.pop(name, None)
-        invalidate_caches()
+        if not self._hidden:
+            invalidate_caches()
+        sys.modules.update(self._hidden)
+        for name, module in self._hidden.items():
+            _variables_around(name).setdefault(name.rpartition(".")[2], module)
         return self
 
     def __exit__(self, *_: object) -> None:
-        for name in {*self._modules, *_users_modules().keys() - self._before.keys()}:
-            gone = sys.modules.pop(name, None)
-            package, _dot, attribute = name.rpartition(".")
-            inside = vars(sys.modules[package]) if package in sys.modules else {}
-            if gone is not None and inside.get(attribute) is gone:
-                del inside[attribute]
+        new = {**sys.modules}.keys() - self._before.keys()
+        names = {*self._modules, *self._hidden, *_users_modules(new)}
+        self._hidden = {name: sys.modules.pop(name) for name in names if name in sys.modules}
+        sys.modules.update({name: self._before[name] for name in names & self._before.keys()})
+        for name in names:
+            inside, attribute = _variables_around(name), name.rpartition(".")[2]
             if name in self._before:
-                sys.modules[name] = inside[attribute] = self._before[name]
-        for name in _users_modules(anywhere=True).keys() - self._before.keys():
+                inside[attribute] = self._before[name]
+            elif name in self._hidden and inside.get(attribute) is self._hidden[name]:
+                del inside[attribute]
+        for name in _users_modules(new, anywhere=True):
             _left_behind[name] = self.reads
+
+    def forget(self) -> None:
+        """Let the modules be freed, and imported anew in the next ``with`` block."""
+        self._hidden = {}
 
     def all_reads(self) -> Reads:
         """Return what the model has read, with the files that libraries open unseen by Python.
 
         These are the files that the user's modules name, in their text or in their variables.
         """
-        reads, modules = self.reads, _users_modules()
+        reads, modules = self.reads, _users_modules({**sys.modules})
         for name in _left_behind.keys() & sys.modules.keys():  # It is not imported a second time.
             reads.update(_left_behind[name])
-        imported = _users_modules(anywhere=True).items()
+        imported = _users_modules({**sys.modules}, anywhere=True).items()
         modules |= {name: file for name, file in imported if str(file) in reads.files}
         if file := getattr(sys.modules.get(self._module), "__file__", None):
             modules[self._module] = Path(file).absolute()
@@ -264,13 +277,16 @@ def _files_at(path: Path) -> list[Path]:
     return []
 
 
-def _users_modules(*, anywhere: bool = False) -> dict[str, Path]:
-    """Return the source of each imported module of the user's, by default in the current folder."""
+def _variables_around(module: str) -> dict[str, object]:
+    """Return the variables of the imported package that has a module; none if there is none."""
+    package = module.rpartition(".")[0]
+    return vars(sys.modules[package]) if package in sys.modules else {}
+
+
+def _users_modules(names: Iterable[str], *, anywhere: bool = False) -> dict[str, Path]:
+    """Return the source of the user's among imported modules, by default in the current folder."""
     here = "" if anywhere else f"{Path.cwd()}{os.sep}"
-    files = {
-        name: getattr(module, "__dict__", {}).get("__file__")
-        for name, module in [*sys.modules.items()]
-    }
+    files = {name: getattr(sys.modules.get(name), "__dict__", {}).get("__file__") for name in names}
     return {
         name: Path(file)
         for name, file in files.items()

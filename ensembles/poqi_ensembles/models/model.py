@@ -120,6 +120,20 @@ class NetworkCall(NamedTuple):
     named: Mapping[str, object] = {}
 
 
+class ImageKind(NamedTuple):
+    """All that decides which steps a network takes for an image; a deep one has 16 bits."""
+
+    is_grey: bool
+    is_deep: bool
+
+
+class ImageSteps(NamedTuple):
+    """Function that prepares the pixels of an image; two with equal keys give the same."""
+
+    key: str
+    apply: Callable[[AnyArray], object]
+
+
 class GivenRows(NamedTuple):
     """All inputs of an estimator; see :class:`.InputSet`.  ``value`` gives one by its position."""
 
@@ -146,9 +160,11 @@ class LoadedModel:
         on_tensors: calls the model as a torch loop does; None if it takes no tensors.
         forward: for a network, the method whose signature says what it takes.
         prepare_image: for a network, prepares one image as ``function`` does.
+        steps_for: for a network, says how it will probably prepare an image; any thread may ask.
+            Its ``function`` then also takes each image as a :class:`.SharedImage`.
         has_own_steps: True if the user has said how the model gets its images.
         lacks_steps: True for a network if neither the user nor its weights say that.
-        doubt_about: says why a network's steps may not fit some images; "" if they do.
+        doubt_about: says why a network's steps may not fit images of some sizes; "" if they do.
         on_own_pixels: takes the place of ``function`` for the user's own tensors of pixels.
         with_colours: makes a call that prepares images, in the colours that the network takes.
     """
@@ -167,9 +183,10 @@ class LoadedModel:
     on_tensors: Callable[[NetworkCall], object] | None = None
     forward: Callable[[object], object] | None = None
     prepare_image: Callable[[object], object] | None = None
+    steps_for: Callable[[ImageKind], ImageSteps] | None = None
     has_own_steps: bool = False
     lacks_steps: bool = False
-    doubt_about: Callable[[Iterable[AnyArray]], str] = lambda images: ""
+    doubt_about: Callable[[Iterable[tuple[int, ...]]], str] = lambda sizes: ""
     on_own_pixels: Callable[[InputBatch], object] | None = None
     with_colours: Callable[[Callable[[], object]], object] = call
 

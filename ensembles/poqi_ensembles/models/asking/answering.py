@@ -7,7 +7,7 @@ Chat models get a request for each input (:mod:`.chatting`), and all others are 
 import sys
 from abc import ABC, abstractmethod
 from collections.abc import Iterator, Mapping, Sequence
-from contextlib import redirect_stdout
+from contextlib import contextmanager, redirect_stdout
 from pathlib import Path
 from time import perf_counter
 from typing import NamedTuple, cast
@@ -18,7 +18,6 @@ from poqi_ensembles.models.asking.input_warnings import list_usual_parts, warn_o
 from poqi_ensembles.models.asking.pending import PendingInputs
 from poqi_ensembles.models.cache.authors import TAKEOVER, AuthorCount
 from poqi_ensembles.models.cache.outputs import CachedAnswers, ScoreRow
-from poqi_ensembles.models.functions import FreshImport
 from poqi_ensembles.models.inputs.input_set import InputSet
 from poqi_ensembles.models.model import (
     BrokenDeviceError,
@@ -73,7 +72,6 @@ class ModelProgress(NamedTuple):
     change: str
     preparation: str
     warnings: Sequence[str]
-    was_loaded: bool
 
 
 class AnsweringModel(ABC):
@@ -89,6 +87,7 @@ class AnsweringModel(ABC):
         self._pending = PendingInputs(InputSet([], []), (), file.answers)
         self._authors = AuthorCount(file)
         self._save_due = 0.0
+        """When the answers are saved next; 0 until the model runs."""
 
     def features(self) -> Features:
         """Return the columns that the model takes, apart from those that a prompt names."""
@@ -113,15 +112,16 @@ class AnsweringModel(ABC):
     def greet(self) -> None:  # noqa: B027
         """Find a mistake that only a first answer shows, before any other model runs."""
 
-    def run(self, imported: FreshImport | None) -> ModelProgress:
-        """Ask about the inputs that have no answer yet, and save all answers."""
-        file, self._save_due = self._file, perf_counter() + _SAVE_SECONDS
+    @contextmanager
+    def _running(self) -> Iterator[None]:
+        """Let the model work in a ``with`` block, and save its answers so far if that fails."""
+        self._save_due = self._save_due or perf_counter() + _SAVE_SECONDS
         try:
             # What a model prints must not get into a report.
             with redirect_stdout(sys.stderr):
-                self._bring_up_to_date(imported)
+                yield
         except BaseException as error:
-            if file.answers:
+            if self._file.answers:
                 self._save()
             if isinstance(error, UnansweredError):
                 message = f"{error}; the same command continues where it stopped"
@@ -133,7 +133,10 @@ class AnsweringModel(ABC):
                     f"{setting('device', 'cpu')}"
                 ) from error.__cause__
             raise
-        arrays = self._save()
+
+    def _conclude(self) -> ModelProgress:
+        """Save all answers, and say what became of the model."""
+        file, arrays = self._file, self._save()
         preparation = str(file.about.get("preparation", ""))
         missing = self._pending.unanswered()
         warnings = self._warnings_about(missing, preparation)
@@ -145,20 +148,11 @@ class AnsweringModel(ABC):
             file.change or self._why_again,
             preparation,
             warnings,
-            self._was_loaded(),
         )
 
     @abstractmethod
     def _keys_for(self, inputs: InputSet) -> Sequence[bytes]:
         """Return the key under which the cache has the answer to each input."""
-
-    @abstractmethod
-    def _ask_about_waiting(self) -> bool:
-        """Ask about the inputs that lack an answer; return False as soon as it is replaced."""
-
-    @abstractmethod
-    def _was_loaded(self) -> bool:
-        """Return whether the model has taken memory that should be freed."""
 
     def _must_be_asked(self) -> bool:
         return self._pending.cached < len(self._pending.inputs)
@@ -166,14 +160,10 @@ class AnsweringModel(ABC):
     def _look_for_first_author(self) -> None:  # noqa: B027
         """Find out whether the model that has given the cached answers is still there."""
 
-    def _bring_up_to_date(self, imported: FreshImport | None) -> None:
-        if not self._ask_about_waiting():
-            self._file.switch_to(self._authors.last_rival)
-            self._begin_again(self._authors.foreign[0])
-            self._ask_about_waiting()
-
-    def _begin_again(self, reason: str) -> None:
-        self._file.change = reason
+    def _switch_author(self) -> None:
+        """Begin again with the model that has replaced the first."""
+        self._file.switch_to(self._authors.last_rival)
+        self._file.change = self._authors.foreign[0]
         self._pending.begin_again()
         self._authors.begin_again()
 
@@ -199,7 +189,7 @@ class AnsweringModel(ABC):
         warnings = []
         if missing:
             first = min(self._pending.failures.keys() & missing.keys() or missing)
-            reason = " ".join(missing[first].split())[:400] or self._why_abstaining(first)
+            reason = " ".join(missing[first].split())[:400]
             example = f", such as {inputs.names[first]}: {reason}" if reason else ""
             warnings.append(
                 f"{name} has no answer for {len(missing):,} of "
@@ -218,21 +208,18 @@ class AnsweringModel(ABC):
             self._name, inputs, [part.text for part in list_usual_parts(inputs, Features())]
         )
 
-    def _why_abstaining(self, position: int) -> str:
-        """Say why an input on which the model has not failed has no answer; "" if unknown."""
-        return ""
-
     def _note_warnings(self, warnings: Sequence[str]) -> None:
         """Keep warnings with the answers, so that a run from the cache repeats them."""
         about = self._file.about
         if joined := {*cast("list[str]", about.get("warnings", [])), *warnings}:
             about["warnings"] = [*sorted(joined)]
 
-    def _save_if_due(self) -> None:
+    def _save_if_due(self, models: int = 1) -> None:
+        """Save now and then; so many ``models`` answer side by side, and share the time for it."""
         if (began := perf_counter()) > self._save_due:
             self._save()
             now = perf_counter()
-            self._save_due = now + max(_SAVE_SECONDS, (now - began) / _SAVE_SHARE)
+            self._save_due = now + max(_SAVE_SECONDS, models * (now - began) / _SAVE_SHARE)
 
     def _save(self) -> Mapping[str, AnyArray]:
         self._file.about["classes"] = [*self._job.options.classes]

@@ -18,6 +18,7 @@ from poqi_ensembles.models.cache.authors import AuthorCount
 from poqi_ensembles.models.cache.outputs import Said, best_of, rows_of
 from poqi_ensembles.models.data_sets.collation import BatchRow, WholeBatch
 from poqi_ensembles.models.images.preparation import EIGHT_BITS
+from poqi_ensembles.models.images.shared import SharedImage
 from poqi_ensembles.models.model import (
     Features,
     Heard,
@@ -42,6 +43,7 @@ class Batches:
 
     Attributes:
         forms: the forms in which it can get items; None if there is only the usual one.
+        lacks_memory: True if it has run out of memory on a single input of the last batch.
         warnings: what the user should know about how the model has got its inputs.
     """
 
@@ -69,15 +71,28 @@ class Batches:
         self._watching = watching
         self._has_memory = True
         """False if the last batch has run out of memory."""
-        self._is_testing_server = False
+        self.lacks_memory = self._is_testing_server = False
         self.warnings: set[str] = set()
 
-    def answer_next(self, waiting: Sequence[int], first: int) -> int:
-        """Answer a batch of the ``waiting`` inputs from the ``first`` on, and return its size."""
-        pending = self._pending
-        began, failed = perf_counter(), len(pending.failures)
-        size = self._size.next
-        taken = self.answer(waiting[first : first + size], pending.answers)
+    @property
+    def shares_images(self) -> bool:
+        """True if the model can get its inputs as :class:`.SharedImage`, and prepares these."""
+        model, inputs = self._model, self._pending.inputs
+        is_prepared = model.has_own_steps or model.forward is None or not inputs.has_tensors
+        return bool(model.steps_for and is_prepared and inputs.has_bare_images and not self._beside)
+
+    def answer_next(
+        self, waiting: Sequence[int], first: int, take: Callable[[Sequence[int]], Sequence[object]]
+    ) -> int:
+        """Answer a batch of the ``waiting`` inputs from the ``first`` on, and return its size.
+
+        If the model shares its images, ``take`` gives them; see :meth:`.ImageSupply.take`.
+        """
+        pending, size = self._pending, self._size.next
+        positions = waiting[first : first + size]
+        images = take(positions) if self.shares_images else ()
+        began, failed, self.lacks_memory = perf_counter(), len(pending.failures), False
+        taken = self.answer(positions[: len(images) or None], pending.answers, images)
         is_full = taken == size or first + taken < len(waiting)
         if not self._has_memory:
             self._size.halve()
@@ -86,8 +101,12 @@ class Batches:
             self._size.note(taken, perf_counter() - began)
         return taken
 
-    def answer(self, positions: Sequence[int], answers: dict[bytes, Said]) -> int:
+    def answer(
+        self, positions: Sequence[int], answers: dict[bytes, Said], images: Sequence[object] = ()
+    ) -> int:
         """Ask about as many of these inputs as fit into memory, and return how many that were.
+
+        They are read here, unless they come as ``images``.
 
         Raises:
             UnansweredError: the model's server is down, or stays busy.
@@ -109,7 +128,7 @@ class Batches:
             if self._pending.keys[position] in answers:  # It has tested the server meanwhile.
                 continue
             try:
-                value = self._input(position)
+                value = self._checked(images[taken - 1] if images else self._input(position))
             except DataError as error:
                 self._pending.failures[position] = str(error)
                 continue
@@ -119,7 +138,7 @@ class Batches:
                 size += value.nbytes
             loop_form = self.forms.describe_shape(position) if self.forms else None
             batches.setdefault((form, loop_form), {})[position] = value
-            if size > _BATCH_BYTES:
+            if size > _BATCH_BYTES and not images:
                 break
         for (shape, _), values in batches.items():
             self._answer_alike([*values], [*values.values()], answers, are_arrays=shape is not None)
@@ -134,10 +153,16 @@ class Batches:
         model, inputs = self._model, self._pending.inputs
         if self._beside:
             return inputs.record(position, self._beside)
-        value = inputs.value(position, is_deep=model.is_deep, is_rgb=model.resizes)
-        is_deep = isinstance(value, np.ndarray) and value.dtype == np.uint16
-        if is_deep and model.resizes and not model.is_deep:
-            self.warnings.add(EIGHT_BITS)
+        return inputs.value(position, is_deep=model.is_deep, is_rgb=model.resizes)
+
+    def _checked(self, value: object) -> object:
+        """Return an input; raise it if it is the error of another thread."""
+        if isinstance(value, BaseException):
+            raise value.with_traceback(None)
+        if self._model.resizes and not self._model.is_deep:
+            pixels = value.pixels if isinstance(value, SharedImage) else value
+            if isinstance(pixels, np.ndarray) and pixels.dtype == np.uint16:
+                self.warnings.add(EIGHT_BITS)
         return value
 
     def _answer_alike(
@@ -166,6 +191,7 @@ class Batches:
                 )
             elif part.stop - part.start == 1:
                 pending.failures[positions[part.start]] = reason_of(found)
+                self.lacks_memory |= is_out_of_memory(found)
             elif part.stop - part.start == len(values) and is_out_of_memory(found):
                 self._has_memory = False
 

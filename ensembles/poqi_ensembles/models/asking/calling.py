@@ -8,20 +8,20 @@ import hashlib
 import json
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
-from contextlib import nullcontext
-from functools import cached_property
+from contextlib import contextmanager, nullcontext, suppress
+from functools import cached_property, partial
 from pathlib import Path
 from typing import cast
 
-from poqi_common.progress import StepProgress
-from poqi_ensembles.models.asking.answering import AnsweringModel, Job
+from poqi_ensembles.models.asking.answering import AnsweringModel, Job, ModelProgress
 from poqi_ensembles.models.asking.batches import Batches
-from poqi_ensembles.models.asking.checks import check_inputs, features_of, identity_of
+from poqi_ensembles.models.asking.checks import check_inputs, features_of, identity_of, module_of
 from poqi_ensembles.models.asking.input_warnings import (
     list_usual_parts,
     warn_of_byte_images,
     warn_of_left_out,
 )
+from poqi_ensembles.models.asking.supply import ImageSupply, ImageTaker
 from poqi_ensembles.models.cache.outputs import CachedAnswers, ScoreRow
 from poqi_ensembles.models.cache.reads import Dependencies, Reads, list_connections
 from poqi_ensembles.models.cache.weights import (
@@ -32,15 +32,17 @@ from poqi_ensembles.models.cache.weights import (
 )
 from poqi_ensembles.models.data_sets.collation import as_tensor_values, digest_of
 from poqi_ensembles.models.data_sets.parts import list_parts
-from poqi_ensembles.models.functions import FreshImport, model_of_object
+from poqi_ensembles.models.functions import FreshImport, is_plain_function, model_of_object
 from poqi_ensembles.models.images.preparation import ask_for_steps
 from poqi_ensembles.models.inputs.hashes import hash_of
 from poqi_ensembles.models.inputs.input_set import InputSet
 from poqi_ensembles.models.load import load_model
 from poqi_ensembles.models.model import Features, LoadedModel, ModelLoadError
-from poqi_ensembles.models.names import ModelAddress, form_of
+from poqi_ensembles.models.names import ModelAddress, form_of, weights_of
 from poqi_ensembles.models.networks.forward import ForwardSignature
+from poqi_ensembles.models.networks.hub import HubModel
 from poqi_ensembles.models.networks.onnx import companions_of
+from poqi_ensembles.models.networks.torch import is_network
 from poqi_ensembles.models.tabular.rows import hashes_of
 from poqi_ensembles.reading.doubts import stop_at_doubts
 from poqi_runner.arrays import AnyArray
@@ -74,7 +76,14 @@ _PARTS = "parts"
 
 
 class CalledModel(AnsweringModel):
-    """Any model but a chat model.  It is loaded only if it must answer."""
+    """Any model but a chat model.  It is loaded only if it must answer.
+
+    It answers a batch at a time, so that several can take turns; see :mod:`.groups`.
+
+    Attributes:
+        module: the module of ``module:function``; "" for other models.
+        imported: the context in which the user's modules are seen; None if it needs none.
+    """
 
     def __init__(
         self,
@@ -89,15 +98,19 @@ class CalledModel(AnsweringModel):
         file = CachedAnswers(path, identity, job.options.classes, dependencies)
         super().__init__(name, given, job, file)
         self._form = form_of(given) if isinstance(given, str) else None
-        self._imported: FreshImport | None = None
+        self.name, self.module, self.is_pickle = name, module_of(given), self._form == "joblib"
+        self.imported: FreshImport | None = None
+        self._waiting: list[int] = []
+        self._asked = 0
+        """Number of the waiting inputs that have had their turn."""
         self._model: LoadedModel | None = None
         self._features: Features | None = None
         self._weights = weights
-        self._connections: set[object] = set()
-        """Those that were open when the model had been loaded."""
+        self._connections: set[object] | None = None
+        """Those that were open when the model's whole group had been loaded."""
         self._has_older = False
         """True if it has answers of other runs, which count only while it reaches nothing else."""
-        self._is_finished = self._has_checked_parts = False
+        self._is_finished = self._has_checked_parts = self._has_switched = False
         if file.answers and (reason := self._find_doubt()):
             self._drop(reason)
 
@@ -257,23 +270,145 @@ class CalledModel(AnsweringModel):
         return str(self._file.about.get(_DOUBT, ""))
 
     def _has_reached_out(self) -> bool:
-        if self._model is None or self._imported is None:
+        if self._model is None or self.imported is None:
             return False
-        return self._imported.reads.has_reached_out or not list_connections() <= self._connections
+        is_open = self._connections is not None and not list_connections() <= self._connections
+        return self.imported.reads.has_reached_out or is_open
 
-    def _bring_up_to_date(self, imported: FreshImport | None) -> None:
-        self._imported = imported
-        if self._weights:  # They are listed now, so that a change during the run counts next time.
-            self._weights.digests(())
-        self._has_older = bool(self._file.answers) and not self._file.about.get(_DOUBT)
-        self._check_axes(range(len(self._pending.inputs)))
-        super()._bring_up_to_date(imported)
-        if self._model and self._model.lacks_steps and self._pending.inputs.has_byte_images:
+    @cached_property
+    def may_share_images(self) -> bool:
+        """True if the model can be a network that prepares images; only loading may show that."""
+        if not self._pending.inputs.has_bare_images:
+            return False
+        if self._form == "function":
+            return bool(weights_of(str(self._given))) or not is_plain_function(str(self._given))
+        return self._form in ("hf", "onnx", "torchvision") or is_network(self._given)
+
+    def measure_weights(self) -> int:
+        """Return the bytes of the files from which the model must load weights, as far as known."""
+        if not isinstance(self._given, str) or not self._must_be_asked():
+            return 0
+        place = ModelAddress.of(self._given).place
+        files = [Path(place.partition("@")[2])]
+        if self._form == "onnx":
+            files = [Path(place), *companions_of(Path(place))]
+        elif self._form == "hf":
+            folder = HubModel.of(self._given).folder
+            files = [*folder.glob("*.safetensors")] or [*folder.glob("*.bin")]
+        with suppress(OSError):
+            return sum(file.stat().st_size for file in files if file.is_file())
+        return 0
+
+    def shares_import(self, other: CalledModel) -> bool:
+        """Return whether two models are in the same import of a module."""
+        return self.imported is not None and self.imported is other.imported
+
+    @contextmanager
+    def _running(self) -> Iterator[None]:
+        with self.imported or nullcontext(), super()._running():
+            yield
+
+    def begin(self) -> None:
+        """Load the model if any input lacks its answer."""
+        with self._running():
+            if self._weights:  # They are listed now, so that a change in the run counts next time.
+                self._weights.digests(())
+            self._has_older = bool(self._file.answers) and not self._file.about.get(_DOUBT)
+            self._check_axes(range(len(self._pending.inputs)))
+            self._list_waiting()
+            if self._waiting:
+                _ = self._batches
+
+    def _list_waiting(self) -> None:
+        self._waiting, self._asked = self._pending.waiting(), 0
+
+    def as_image_taker(self) -> ImageTaker | None:
+        """Say what the model wants of the images; None unless it is a network that needs any."""
+        if not (
+            self.left and self._model and self._model.steps_for and self._batches.shares_images
+        ):
+            return None
+        waiting, model = self._waiting[self._asked :], self._model
+        return ImageTaker(waiting, self._pending.is_answered, model.steps_for, model.is_deep)
+
+    def note_connections(self) -> None:
+        """Let the connections that are open now not count as opened by the model's answers."""
+        if self.imported and self._model and self._connections is None:
+            self._connections = list_connections()
+
+    @property
+    def left(self) -> int:
+        """The number of inputs about which the model will still be asked."""
+        return 0 if self._pending.is_hopeless else len(self._waiting) - self._asked
+
+    @property
+    def next_position(self) -> int:
+        """The position of the first of them; -1 if there is none."""
+        return self._waiting[self._asked] if self.left else -1
+
+    @property
+    def lacks_memory(self) -> bool:
+        """True if memory has not even sufficed for a single input of the last batch."""
+        return self._batches.lacks_memory
+
+    @property
+    def holds_network(self) -> bool:
+        """True if PoQI has loaded something for this model alone that should be freed."""
+        is_own = not self.module or bool(self._file.about.get("preparation"))
+        return isinstance(self._given, str) and self._model is not None and is_own
+
+    def answer_batch(self, supply: ImageSupply, models: int) -> bool:
+        """Answer the next batch in a group of ``models``; return False if it must begin again."""
+        with self._running():
+            waiting, first = self._waiting, self._asked
+            take = partial(supply.take, self._name)
+            self._asked += self._batches.answer_next(waiting, first, take)
+            self._check_axes(waiting[first : self._asked])
+            self._check_parts()
+            if self._has_older and self._has_reached_out():
+                self._has_older = False
+                self._drop(_REACHES_OUT)
+            elif not self._is_replaced():
+                self._save_if_due(models)
+                return True
+            elif self._has_switched:
+                self._asked = len(waiting)
+                return True
+            else:
+                self._has_switched = True
+                self._switch_author()
+            self._list_waiting()
+            return False
+
+    def save_so_far(self) -> None:
+        """Save the answers of a model that has not finished."""
+        if self._file.answers:
+            with self.imported or nullcontext():
+                self._save()
+
+    def unload(self, *, keeps_module: bool) -> None:
+        """Free the model, which can begin again later and then retries the inputs that failed."""
+        self._model = self._connections = None
+        vars(self).pop("_batches", None)
+        self._pending.failures.clear()
+        if self.imported and not keeps_module:
+            self.imported.forget()
+
+    def finish(self) -> ModelProgress:
+        """Save all answers, and say what became of the model.
+
+        Raises:
+            ModelLoadError: it is a network that fails for lack of steps.
+        """
+        inputs = self._pending.inputs
+        if self._model and self._model.lacks_steps and inputs.has_byte_images:
             # It does not take the user's tensors as they are.
-            if self._pending.inputs.has_images and not self._file.answers:
+            if inputs.has_images and not self._file.answers:
                 failure = next(iter(self._pending.failures.values()))
                 raise ModelLoadError(f"{self._name} fails with {failure}; {ask_for_steps()}")
         self._is_finished = True
+        with self.imported or nullcontext():
+            return self._conclude()
 
     def _check_axes(self, positions: Iterable[int]) -> None:
         """Check the first answer among some inputs, before the model runs on in vain.
@@ -308,37 +443,16 @@ class CalledModel(AnsweringModel):
             self._file.forget()
             raise
 
-    def _ask_about_waiting(self) -> bool:
-        waiting, done = self._pending.waiting(), 0
-        with StepProgress(len(waiting), "inputs") as progress:
-            while done < len(waiting) and not self._pending.is_hopeless:
-                progress(done, f" for {self._name}")
-                taken = self._batches.answer_next(waiting, done)
-                self._check_axes(waiting[done : done + taken])
-                self._check_parts()
-                done += taken
-                if self._has_older and self._has_reached_out():
-                    self._has_older = False
-                    self._drop(_REACHES_OUT)
-                    break
-                if self._is_replaced():
-                    return False
-                self._save_if_due()
-            else:
-                return True
-        return self._ask_about_waiting()
-
     @cached_property
     def _batches(self) -> Batches:
         """The caller of the model, which is loaded for it."""
         # Not a method of this object: that cycle would keep the model in memory.
-        watching = self._imported.reads.watching if self._imported else nullcontext
+        watching = self.imported.reads.watching if self.imported else nullcontext
         if isinstance(self._given, str):
             with watching():
                 self._model = load_model(self._given, self._job.options)
-            if self._imported:
-                self._imported.reads.loaded()
-                self._connections = list_connections()
+            if self.imported:
+                self.imported.reads.loaded()
             self._note_reads()
         else:
             self._model = model_of_object(self._name, self._given, self._job.options)
@@ -352,11 +466,8 @@ class CalledModel(AnsweringModel):
             watching,
         )
 
-    def _was_loaded(self) -> bool:
-        return self._model is not None
-
     def _note_reads(self) -> None:
-        reads = self._imported.all_reads() if self._imported else Reads()
+        reads = self.imported.all_reads() if self.imported else Reads()
         if self._form == "onnx":
             for file in companions_of(Path(ModelAddress.of(str(self._given)).place)):
                 reads.add_file(file)
@@ -380,7 +491,7 @@ class CalledModel(AnsweringModel):
                 about["checkpoint"] = choice
                 self._note_warnings([f"it has {choice}; to use other weights, save them alone"])
         if self._weights:
-            written = self._imported.reads.written if self._imported else ()
+            written = self.imported.reads.written if self.imported else ()
             about["weights"] = [*self._weights.digests(self._file.dependencies.files, written)]
         about.pop(_UNFINISHED, None)
         if about.get(_DOUBT) and not self._is_finished:

@@ -12,7 +12,7 @@ from itertools import islice
 from typing import TYPE_CHECKING
 
 from poqi_common.progress import StepProgress
-from poqi_ensembles.models.asking.answering import AnsweringModel, Job
+from poqi_ensembles.models.asking.answering import AnsweringModel, Job, ModelProgress
 from poqi_ensembles.models.asking.checks import identity_of
 from poqi_ensembles.models.asking.outages import FailureStreak, control_inputs, is_outage
 from poqi_ensembles.models.cache.authors import TAKEOVER
@@ -67,10 +67,19 @@ class ChatModel(AnsweringModel):
         if self._file.answers:
             self._save()
 
+    def run(self) -> ModelProgress:
+        """Ask about the inputs that have no answer yet, and save all answers."""
+        with self._running():
+            if not self._ask_about_waiting():
+                self._switch_author()
+                self._ask_about_waiting()
+        return self._conclude()
+
     def _keys_for(self, inputs: InputSet) -> Sequence[bytes]:
         return self._file.keys_for(inputs)
 
     def _ask_about_waiting(self) -> bool:
+        """Ask about the inputs that lack an answer; return False as soon as it is replaced."""
         waiting = deque(self._pending.waiting())
         repeated: set[int] = set()
         done = 0
@@ -166,9 +175,6 @@ class ChatModel(AnsweringModel):
         with suppress(DataError):
             return len(str(self._pending.inputs.row(position)))
         return sys.maxsize
-
-    def _was_loaded(self) -> bool:
-        return False
 
     def _save(self) -> Mapping[str, AnyArray]:
         if self._has_asked:

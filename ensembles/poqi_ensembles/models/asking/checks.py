@@ -157,7 +157,7 @@ def check_inputs(name: str, model: LoadedModel, inputs: InputSet, paper_steps: s
         and inputs.has_images
         and (model.has_own_steps or not inputs.has_tensors)
     ):
-        if doubt := model.doubt_about(inputs.some_images()):
+        if doubt := model.doubt_about(inputs.some_sizes()):
             raise ModelLoadError(f"{name}: {doubt}")
     if model.forward is None or inputs.loop is None or inputs.are_named:
         return
@@ -199,6 +199,7 @@ def features_of(
                 if module:  # The libraries that it imports will not be imported a second time.
                     imported.reads.loaded()
                     dependencies.add(imported.all_reads())
+            imported.forget()
             if module:
                 gc.collect()  # Networks often refer to themselves.
             return features
@@ -211,6 +212,8 @@ def _check_input(model: str, inputs: InputSet, options: RunOptions, *, takes_tex
     Raises:
         ModelLoadError: it does not.
     """
+    if not takes_texts and inputs.has_images and isinstance(inputs.cells[0], Path | bytes):
+        return  # It is decoded only once, for all networks.
     value = None
     with suppress(DataError):  # A damaged file is only this input's problem.
         value = inputs.row(0) if form_of(model) == "chat" else inputs.value(0)

@@ -21,6 +21,7 @@ from importlib.util import source_from_cache
 from itertools import islice, product
 from pathlib import Path
 from stat import S_ISDIR, S_ISREG
+from threading import get_ident
 from types import FrameType
 from typing import Concatenate, cast
 
@@ -275,6 +276,23 @@ def _site_folders() -> tuple[str, ...]:
 
 _watchers: list[Reads] = []
 
+_unwatched: set[int] = set()
+"""The threads that work for PoQI itself at the moment."""
+
+
+@contextmanager
+def unwatched() -> Iterator[None]:
+    """Let nothing that this thread reads in a ``with`` block count for a model."""
+    _unwatched.add(get_ident())
+    try:
+        yield
+    finally:
+        _unwatched.discard(get_ident())
+
+
+def _is_watched() -> bool:
+    return bool(_watchers) and get_ident() not in _unwatched
+
 
 def _frames() -> Iterator[FrameType]:
     """Yield the callers of a hook, the nearest first."""
@@ -344,7 +362,7 @@ def _is_asked_by_user() -> bool:
 def _watched_stat[**P, R](stat: Callable[P, R]) -> Callable[P, R]:
     @wraps(stat)
     def watched(*given: P.args, **named: P.kwargs) -> R:
-        if _watchers and named.get("dir_fd") is None and _is_asked_by_user():
+        if _is_watched() and named.get("dir_fd") is None and _is_asked_by_user():
             _note_seen(given[:1] or [named.get("path")])
         return stat(*given, **named)
 
@@ -354,7 +372,7 @@ def _watched_stat[**P, R](stat: Callable[P, R]) -> Callable[P, R]:
 def _watched_glob[**P, R](find: Callable[P, Iterator[R]]) -> Callable[P, Iterator[R]]:
     def noted(matches: Iterator[R], root: object) -> Iterator[R]:
         for match in matches:
-            if _watchers and _is_on_purpose():
+            if _is_watched() and _is_on_purpose():
                 path = Path(*(os.fsdecode(cast("str", part)) for part in (root, match)))
                 _note_seen([path] if path.is_file() else [])
             yield match
@@ -396,7 +414,7 @@ def _watched[**P, R](send: Callable[Concatenate[socket.socket, P], R]) -> object
 
     @wraps(send)
     def watched(own: socket.socket, /, *given: P.args, **named: P.kwargs) -> R:
-        if _watchers and own.family in (socket.AF_INET, socket.AF_INET6):
+        if _is_watched() and own.family in (socket.AF_INET, socket.AF_INET6):
             _note_reaching_out()
         return send(own, *given, **named)
 
@@ -405,7 +423,7 @@ def _watched[**P, R](send: Callable[Concatenate[socket.socket, P], R]) -> object
 
 def _note_event(event: str, arguments: tuple[object, ...]) -> None:
     """Note a file or a connection that Python opens, a folder that it lists, or a program."""
-    if not _watchers:
+    if not _is_watched():
         return
     files: Iterable[object] = ()
     if event in ("open", "sqlite3.connect"):
@@ -440,12 +458,12 @@ def _install_hooks() -> None:
 
     def watched_get(environment: os._Environ[str], name: str) -> str:
         # items() comes here for each variable, but watched_names has judged that.
-        if _watchers and sys._getframe(1).f_code.co_name not in ("__iter__", "copy"):
+        if _is_watched() and sys._getframe(1).f_code.co_name not in ("__iter__", "copy"):
             _note_variables([os.fsdecode(name)])
         return get(environment, name)
 
     def watched_names(environment: os._Environ[str]) -> Iterator[str]:
-        if _watchers and _is_on_purpose():
+        if _is_watched() and _is_on_purpose():
             files = (frame.f_code.co_filename for frame in _frames())
             caller = next((file for file in files if not file.startswith("<frozen")), "")
             if not caller.endswith(f"urllib{os.sep}request.py"):  # It only looks for proxies.

@@ -7,7 +7,7 @@ network gets it, as from ``ImageFolder``.
 import re
 import sys
 import warnings
-from contextlib import suppress
+from contextlib import AbstractContextManager, nullcontext, suppress
 from io import BytesIO
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -44,6 +44,9 @@ MOST_PIXELS = 80_000_000
 
 _THUMBNAIL = 160
 """Length in pixels of a thumbnail's longer side."""
+
+_ORIENTATION = 0x0112
+"""The EXIF tag that says how a photo is turned."""
 
 _AS_THEY_ARE = ("L", "LA", "RGB", "RGBA", "I", "I;16", "I;16B", "I;16L", "I;16N", "F")
 """Pillow colour modes that need no conversion.  All others become grey or RGB."""
@@ -82,8 +85,7 @@ def pixels_in(
     from PIL import Image, UnidentifiedImageError
 
     try:
-        with warnings.catch_warnings():
-            warnings.simplefilter("error", Image.DecompressionBombWarning)
+        with refusing_bombs():
             with Image.open(path) as image:
                 if image.width * image.height > most_pixels:
                     raise Image.DecompressionBombError
@@ -102,6 +104,30 @@ def pixels_in(
             f"the image is too large; it may have up to {most_pixels:,} pixels, so make it "
             "smaller, for instance 2,000 pixels wide"
         ) from None
+
+
+def size_in(path: Path | BytesIO) -> tuple[int, int] | None:
+    """Return a picture's height and width as its header has them; None if it cannot be read."""
+    from PIL import Image
+
+    too_large = Image.DecompressionBombError, Image.DecompressionBombWarning
+    unreadable = suppress(OSError, ValueError, EOFError, SyntaxError, *too_large)
+    with unreadable, refusing_bombs(), Image.open(path) as image:
+        return image.height, image.width
+    return None
+
+
+def refusing_bombs() -> AbstractContextManager[object]:
+    """Make Pillow's warning about a huge picture an error in a ``with`` block.
+
+    All threads have the same filters.  So whoever lets several read pictures enters this first.
+    """
+    with suppress(ImportError):  # Bare pixels need no Pillow.
+        from PIL.Image import DecompressionBombWarning
+
+        if ("error", None, DecompressionBombWarning, None, 0) not in warnings.filters:
+            return warnings.catch_warnings(action="error", category=DecompressionBombWarning)
+    return nullcontext()
 
 
 def _has_deep_colours(image: ImageFile) -> bool:
@@ -156,11 +182,18 @@ def with_pixels(inputs: object) -> object:
 
 def _pixels_of(image: Picture, *, is_rgb: bool = False) -> Inputs:
     """Return the pixels of a picture, with the same data type for every version of Pillow."""
-    from PIL import ImageOps
+    image.load()
+    upright = image
+    if image.getexif().get(_ORIENTATION, 1) != 1:  # Pillow would copy an upright one, too.
+        from PIL import ImageOps
 
-    upright = ImageOps.exif_transpose(image)
+        upright = ImageOps.exif_transpose(image)
     has_8_bits = not image.mode.startswith(("I", "F"))  # Converting would clip the others.
-    pixels = np.asarray(upright.convert("RGB") if is_rgb and has_8_bits else _as_seen(upright))
+    if not (is_rgb and has_8_bits):
+        upright = _as_seen(upright)
+    elif upright.mode != "RGB":
+        upright = upright.convert("RGB")
+    pixels = np.asarray(upright)
     if pixels.dtype == np.int32 and image.format in _OF_16_BITS:
         return pixels.astype(np.uint16)
     return pixels.astype(pixels.dtype.newbyteorder("="), copy=False)
@@ -195,7 +228,8 @@ def picture_of(pixels: object) -> Picture:
     array = np.asarray(pixels)
     if array.dtype == np.uint16:
         array = array >> 8
-    is_whole = array.dtype.kind in "iu" and array.size and 0 <= array.min() <= array.max() <= 255
+    is_whole = array.dtype.kind in "iu" and array.size
+    is_whole = is_whole and (array.dtype == np.uint8 or 0 <= array.min() <= array.max() <= 255)
     if not is_whole or array.ndim not in (2, 3) or array.shape[2:] > (4,):
         given = f"{array.dtype} of shape {array.shape}" if array.ndim else type(pixels).__name__
         raise ValueError(
@@ -204,7 +238,8 @@ def picture_of(pixels: object) -> Picture:
         )
     if array.shape[2:] == (1,):
         array = array[..., 0]
-    return Image.fromarray(array.astype(np.uint8, copy=False)).convert("RGB")
+    picture = Image.fromarray(array.astype(np.uint8, copy=False))
+    return picture if picture.mode == "RGB" else picture.convert("RGB")
 
 
 def thumbnail_of(pixels: object) -> bytes:

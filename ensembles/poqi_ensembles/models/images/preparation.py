@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
+from functools import partial
 from math import isfinite
 from typing import TYPE_CHECKING, NamedTuple, Self
 
@@ -10,7 +11,7 @@ from numpy.typing import NDArray
 
 from poqi_common.arguments import spell_either
 from poqi_ensembles.models.images.pictures import picture_of
-from poqi_ensembles.models.model import GivenPreparation, ModelLoadError
+from poqi_ensembles.models.model import GivenPreparation, ImageKind, ImageSteps, ModelLoadError
 from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
 
@@ -78,27 +79,32 @@ class Preparation(NamedTuple):
         Raises:
             ValueError: ``pixels`` is not a picture, or ``mean`` and ``std`` do not fit a grey one.
         """
-        from PIL import Image
-
         if is_grey and (self.mean[1:] or self.std[1:]):
             raise ValueError("the model takes grey images, so mean and std need one number")
         if pixels.dtype == np.uint16:
+            from PIL import Image
+
             # Pillow has no 16-bit colours, but resizes single planes of floats.
             planes = [
                 self._cut(Image.fromarray(one)) for one in _planes_of(pixels, is_grey=is_grey)
             ]
-            numbers = np.stack([*map(np.asarray, planes)], axis=-1).clip(0, _WHITE)
+            numbers = np.stack([*map(np.asarray, planes)]).clip(0, _WHITE)
         else:
-            picture = self._cut(_eight_bits(pixels, is_grey=is_grey))
-            numbers = np.atleast_3d(np.asarray(picture, np.float32))
-        numbers = numbers / np.float32(self.scale or _white_in(pixels))
-        numbers -= np.array(self.mean or 0, np.float32)
-        numbers /= np.array(self.std or 1, np.float32)
-        return np.asarray(numbers.transpose(2, 0, 1), np.float32)
+            has_colours = pixels.shape[2:] in (((), (1,)) if is_grey else ((3,),))
+            if self.resize or self.crop or not (has_colours and pixels.size):
+                pixels = np.asarray(self._cut(_eight_bits(pixels, is_grey=is_grey)))
+            # With the colours first, each step runs over whole planes, which is much quicker.
+            numbers = np.atleast_3d(pixels).transpose(2, 0, 1).astype(np.float32, order="C")
+        numbers /= np.float32(self.scale or _white_in(pixels))
+        if self.mean:
+            numbers -= np.array(self.mean, np.float32)[:, None, None]
+        if self.std:
+            numbers /= np.array(self.std, np.float32)[:, None, None]
+        return np.asarray(numbers, np.float32)
 
-    def doubles(self, pixels: AnyArray) -> bool:
+    def doubles(self, size: tuple[int, ...]) -> bool:
         """Return whether ``resize`` makes a picture at least twice as high and twice as wide."""
-        sides = pixels.shape[:2] if self.resize[1:] else (min(pixels.shape[:2]),)
+        sides = size if self.resize[1:] else (min(size),)
         return all(new >= 2 * old for new, old in zip(self.resize, sides, strict=True))
 
     def _cut(self, picture: Picture) -> Picture:
@@ -174,6 +180,7 @@ class ImagePreparer:
         self.done: set[str] = set()
         """How the inputs so far were prepared."""
         self._warnings: set[str] = set()
+        self._chosen: dict[tuple[bool, bool], tuple[str, ImageSteps]] = {}
         if usual.own_resize and self._changes and "resize" not in self._changes:
             raise ModelLoadError(
                 f"{usual.library} resizes with {usual.own_resize}, which PoQI's steps cannot do; "
@@ -194,44 +201,54 @@ class ImagePreparer:
         """True if neither the user nor the weights say how to prepare images."""
         return self._usual.transform is None and not self.is_changed
 
-    def __call__(self, pixels: AnyArray, *, is_grey: bool) -> object:
-        """Prepare what :func:`image_in` gives; return an array or a tensor, with colours first.
+    def steps_for(self, kind: ImageKind, *, is_grey: bool) -> ImageSteps:
+        """Return the steps that give an array or a tensor, with its colours first."""
+        return self._choose(is_grey=is_grey, is_deep=kind.is_deep)[1]
+
+    def use_steps(self, kind: ImageKind, *, is_grey: bool) -> ImageSteps:
+        """Return the same, and remember that the network gets such an image.
 
         Raises:
             ModelLoadError: the steps are unknown.
         """
         if self.lacks_steps:
             raise ModelLoadError(ask_for_steps())
-        how, prepared = self._prepared(pixels, is_grey=is_grey)
-        depth = "16-bit " if pixels.dtype == np.uint16 else ""
-        self.done.add(f"{depth}{'grey' if is_grey else 'RGB'} images: {how}")
-        return prepared
+        how, steps = self._choose(is_grey=is_grey, is_deep=kind.is_deep)
+        self.done.add(how)
+        if kind.is_deep and self._function:  # ToTensor and its like would not scale such an image.
+            self._warnings.add(EIGHT_BITS)
+        return steps
 
-    def _prepared(self, pixels: AnyArray, *, is_grey: bool) -> tuple[str, object]:
-        is_deep = pixels.dtype == np.uint16
-        if self._function is not None:
-            if is_deep:  # ToTensor and its like would not scale a 16-bit image.
-                self._warnings.add(EIGHT_BITS)
-            return "your function", self._function(_eight_bits(pixels, is_grey=is_grey))
+    def _choose(self, *, is_grey: bool, is_deep: bool) -> tuple[str, ImageSteps]:
+        """Return the words for some steps, and the steps."""
+        if known := self._chosen.get((is_grey, is_deep)):
+            return known
         usual = self._usual
-        steps = self._steps._replace(scale=self._steps.scale or _white_in(pixels))
-        if usual.transform is None or self._changes or (is_grey and steps.mean[1:]):
-            return str(steps), steps(pixels, is_grey=is_grey)
-        how = " ".join(filter(None, (str(steps), usual.own_resize, f"({usual.library}'s own)")))
-        if is_deep:
-            import torch
+        steps = self._steps._replace(scale=self._steps.scale or (_WHITE if is_deep else 255.0))
+        apply: Callable[[AnyArray], object]
+        if self._function is not None:
+            how, key = "your function", f"function {id(self._function)}"
+            apply = partial(_on_picture, self._function, is_grey=is_grey)
+        elif usual.transform is None or self._changes or (is_grey and steps.mean[1:]):
+            how, key, apply = str(steps), repr(steps), partial(steps, is_grey=is_grey)
+        else:
+            how = " ".join(filter(None, (str(steps), usual.own_resize, f"({usual.library}'s own)")))
+            key = f"{steps!r} {usual.transform!r}"
+            apply = partial(
+                _on_planes if is_deep else _on_picture, usual.transform, is_grey=is_grey
+            )
+        images = f"{'16-bit ' if is_deep else ''}{'grey' if is_grey else 'RGB'} images"
+        known = f"{images}: {how}", ImageSteps(f"{images}: {key}", apply)
+        self._chosen[is_grey, is_deep] = known
+        return known
 
-            planes = _planes_of(pixels, is_grey=is_grey) / _WHITE
-            return how, usual.transform(torch.from_numpy(planes))
-        return how, usual.transform(_eight_bits(pixels, is_grey=is_grey))
-
-    def doubt_about(self, images: Iterable[AnyArray]) -> str:
-        """Doubt a size that nobody has chosen, if it doubles most ``images``; else return ""."""
+    def doubt_about(self, sizes: Iterable[tuple[int, ...]]) -> str:
+        """Doubt a size that nobody has chosen, if it doubles most ``sizes``; else return ""."""
         usual = self._usual
         is_chosen = usual.has_published_weights or self._function or "resize" in self._changes
         if is_chosen or not self._steps.resize:
             return ""
-        are_doubled = [*map(self._steps.doubles, images)]
+        are_doubled = [*map(self._steps.doubles, sizes)]
         if 2 * sum(are_doubled) <= len(are_doubled):
             return ""
         # Alone, resize would also change the crop.
@@ -252,13 +269,16 @@ class ImagePreparer:
         return sorted(self._warnings)
 
 
-def image_in(value: object) -> AnyArray | None:
-    """Return an input with its colours last, if it is an image of 8 or 16 bits."""
-    is_whole = isinstance(value, np.ndarray) and value.dtype in (np.uint8, np.uint16)
-    if not isinstance(value, np.ndarray) or not is_whole or value.ndim not in (2, 3):
-        return None
-    has_colours_first = value.ndim == 3 and value.shape[0] in (1, 3) and value.shape[2] > 4
-    return value.transpose(1, 2, 0) if has_colours_first else value
+def _on_picture(
+    transform: Callable[[object], object], pixels: AnyArray, *, is_grey: bool
+) -> object:
+    return transform(_eight_bits(pixels, is_grey=is_grey))
+
+
+def _on_planes(transform: Callable[[object], object], pixels: AnyArray, *, is_grey: bool) -> object:
+    import torch
+
+    return transform(torch.from_numpy(_planes_of(pixels, is_grey=is_grey) / _WHITE))
 
 
 def _white_in(pixels: AnyArray) -> int:

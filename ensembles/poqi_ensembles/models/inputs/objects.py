@@ -19,7 +19,7 @@ from poqi_ensembles.models.images.pictures import (
     is_picture,
     with_pixels,
 )
-from poqi_ensembles.models.images.preparation import image_in
+from poqi_ensembles.models.images.shared import image_in
 from poqi_ensembles.models.inputs.cells import cells_of_series
 from poqi_ensembles.models.inputs.input_set import InputSet, counted_names, distinct_names
 from poqi_ensembles.models.inputs.records import inputs_of_records

@@ -111,8 +111,10 @@ class TensorModel(ABC):
         counts = {first: min(size, total - first) for first in range(0, total, size)}
 
         def batch(first: int) -> Feed:
+            if not is_fixed:
+                return [_fitted(part[first : first + size], one) for part, one in feed]
             # A batch of fixed size is filled up with its last input.
-            rows = np.minimum(np.arange(size if is_fixed else counts[first]), counts[first] - 1)
+            rows = np.minimum(np.arange(size), counts[first] - 1)
             return [_fitted(part[rows + first], one) for part, one in feed]
 
         answers = []
@@ -164,7 +166,7 @@ def _fitted(column: TensorValues, wanted: Tensor) -> tuple[TensorValues, Tensor]
             f"the model needs the type {kind} for its input {wanted.name}, not {_type_name(column)}"
         )
     data = column
-    if kind != _TEXTS:
+    if kind != _TEXTS and column.dtype.name != NUMPY_TYPES.get(kind):
         if kind not in NUMPY_TYPES:
             raise ValueError(
                 f"the model needs the type {kind} for its input {wanted.name}, but PoQI does not "
@@ -181,7 +183,7 @@ def _fitted(column: TensorValues, wanted: Tensor) -> tuple[TensorValues, Tensor]
                 "not fit this type"
             )
     shape = _shape(data.shape, wanted.shape)
-    return data.reshape(shape), Tensor(wanted.name, kind, shape)
+    return np.ascontiguousarray(data).reshape(shape), Tensor(wanted.name, kind, shape)
 
 
 def _shape(own: tuple[int, ...], wanted: tuple[int, ...]) -> tuple[int, ...]:

@@ -12,8 +12,10 @@ import numpy as np
 
 from poqi_common.words import listed
 from poqi_ensembles.models.images.pictures import picture_of
+from poqi_ensembles.models.images.shared import SharedImage
 from poqi_ensembles.models.model import (
     AnswerKind,
+    ImageSteps,
     InputBatch,
     LoadedModel,
     ModelLoadError,
@@ -171,7 +173,6 @@ class HubModel(NamedTuple):
             )
         network.to(device)
         texts = None if takes_pictures else TextEncoder(preprocessor, self.configuration)
-        steps = texts.description if texts else str
         if texts and self.chooses_among(classes := options.classes):
             # The pipeline looks for the entailment here, which is often stale or missing.
             network.config.label2id = {name: at for at, name in network.config.id2label.items()}
@@ -185,8 +186,8 @@ class HubModel(NamedTuple):
                 scores = [dict(zip(one["labels"], one["scores"], strict=True)) for one in said]
                 return np.array([[one[name] for name in classes] for one in scores])
 
-            return LoadedModel(choose, tuple(classes), kind="classes", preparation=steps)
-        encode, kind = texts or picture_encoder(preprocessor), kind_in(self.configuration)
+            return model_with(texts, choose, tuple(classes), "classes")
+        encode, kind = texts or PictureEncoder(preprocessor), kind_in(self.configuration)
         # A decoder finds the end of a text by this token, and without it refuses any batch.
         is_single = bool(texts) and getattr(network.config, "pad_token_id", None) is None
 
@@ -206,7 +207,7 @@ class HubModel(NamedTuple):
             return through_head(by_shape(encode(inputs), run, is_single=is_single), kind)
 
         names = classes_in({"id2label": network.config.id2label})
-        return LoadedModel(classify, names, takes_pictures, kind, steps)
+        return model_with(encode, classify, names, kind)
 
 
 def _refusal(model: str, error: Exception) -> str:
@@ -299,14 +300,42 @@ def by_shape(
     return np.stack([rows[position] for position in range(len(inputs))])
 
 
-def picture_encoder(processor: _Preprocessor) -> Callable[[InputBatch], list[Encoded]]:
-    """Return a function that prepares each picture by itself, as a pipeline does."""
+def model_with(
+    encoder: PictureEncoder | TextEncoder,
+    function: Callable[[InputBatch], object],
+    classes: tuple[str, ...],
+    kind: AnswerKind,
+) -> LoadedModel:
+    """Describe a model whose ``function`` passes its inputs through an encoder."""
+    if isinstance(encoder, TextEncoder):
+        return LoadedModel(function, classes, kind=kind, preparation=encoder.description)
+    return LoadedModel(function, classes, True, kind, steps_for=lambda _: encoder.steps)
 
-    def encode(pixels: object) -> Encoded:
-        tensors = processor(picture_of(pixels), return_tensors="pt")
-        return {name: np.asarray(one)[0] for name, one in tensors.items()}
 
-    return lambda inputs: [*map(encode, inputs)]
+class PictureEncoder:
+    """Function that prepares each picture by itself, as a pipeline does."""
+
+    def __init__(self, processor: _Preprocessor) -> None:
+        def encode(pixels: object) -> Encoded:
+            tensors = processor(picture_of(pixels), return_tensors="pt")
+            return {name: np.asarray(one)[0] for name, one in tensors.items()}
+
+        self.steps = ImageSteps(_describe(processor), encode)
+
+    def __call__(self, inputs: InputBatch) -> list[Encoded]:
+        """Return the tensors of each picture."""
+        steps = self.steps
+        encoded = [
+            one.get(steps) if isinstance(one, SharedImage) else steps.apply(cast("AnyArray", one))
+            for one in inputs
+        ]
+        return cast("list[Encoded]", encoded)
+
+
+def _describe(processor: object) -> str:
+    """Return a text that is equal for processors that take the same steps."""
+    # The settings of a processor for timm are the whole configuration, with the model's name.
+    return f"{type(processor)} {getattr(processor, 'val_transforms', processor)!r}"
 
 
 class TextEncoder:

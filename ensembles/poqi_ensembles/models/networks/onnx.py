@@ -18,12 +18,8 @@ from typing import cast
 import numpy as np
 
 from poqi_ensembles.models.estimators.estimator import as_decided, class_text
-from poqi_ensembles.models.images.preparation import (
-    ImagePreparer,
-    Preparation,
-    UsualSteps,
-    image_in,
-)
+from poqi_ensembles.models.images.preparation import ImagePreparer, Preparation, UsualSteps
+from poqi_ensembles.models.images.shared import SharedImage, as_shared, image_in
 from poqi_ensembles.models.inputs.tensors import (
     Feed,
     Tensor,
@@ -32,15 +28,24 @@ from poqi_ensembles.models.inputs.tensors import (
     features_of,
     feed_of,
 )
-from poqi_ensembles.models.model import InputBatch, Inputs, LoadedModel, ModelLoadError, RunOptions
+from poqi_ensembles.models.model import (
+    ImageKind,
+    ImageSteps,
+    InputBatch,
+    Inputs,
+    LoadedModel,
+    ModelLoadError,
+    RunOptions,
+)
 from poqi_ensembles.models.names import ModelAddress
 from poqi_ensembles.models.networks.hub import (
+    PictureEncoder,
     TextEncoder,
     by_shape,
     classes_in,
     configuration_in,
     kind_in,
-    picture_encoder,
+    model_with,
     through_head,
     tokenizer_of,
 )
@@ -76,6 +81,8 @@ class _OnnxModel(TensorModel):
         super().__init__(address)
         options = onnxruntime.SessionOptions()
         options.log_severity_level = 4  # It would print each error that it also raises.
+        # Its idle threads would take the cores from the other networks, and from the images.
+        options.add_session_config_entry("session.force_spinning_stop", "1")
         providers = _usual_providers() if device is None else [_provider_for(device)]
         self._session = onnxruntime.InferenceSession(address.place, options, providers)
         if device is not None and providers[0][0] not in self._session.get_providers():
@@ -166,7 +173,7 @@ def load_onnx(address: ModelAddress, options: RunOptions) -> LoadedModel:
     if takes_pictures:
         processor = transformers.AutoImageProcessor.from_pretrained(folder, trust_remote_code=False)
     texts = None if takes_pictures else TextEncoder(tokenizer_of(folder), configuration)
-    encode, kind = texts or picture_encoder(processor), kind_in(configuration)
+    encode, kind = texts or PictureEncoder(processor), kind_in(configuration)
 
     def run(batch: Mapping[str, AnyArray]) -> AnyArray:
         feed = [(cast("Inputs", batch[one.name]), one) for one in network.inputs]
@@ -177,8 +184,7 @@ def load_onnx(address: ModelAddress, options: RunOptions) -> LoadedModel:
         is_plain = kind == "classes" and logits.shape[1:] != (1,)
         return logits if is_plain else through_head(logits, kind)
 
-    steps = texts.description if texts else str
-    return LoadedModel(classify, classes_in(configuration), takes_pictures, kind, steps)
+    return model_with(encode, classify, classes_in(configuration), kind)
 
 
 def companions_of(file: Path) -> list[Path]:
@@ -219,7 +225,7 @@ def _without_configuration(
     tensor = network.inputs[0]
     takes_floats = tensor.datatype.startswith("FP")
     usual = UsualSteps(Preparation(scale=None if takes_floats else 1))
-    images = ImagePreparer(usual, options.prepare, address.options)
+    images, layout = ImagePreparer(usual, options.prepare, address.options), _Layout(tensor)
 
     def as_they_are(inputs: InputBatch) -> object:
         feed = feed_of(inputs, network.inputs, address)
@@ -230,14 +236,20 @@ def _without_configuration(
         images.done.add("pixels: as they are")
         return answer
 
+    def steps_for(kind: ImageKind) -> ImageSteps:
+        return images.steps_for(kind, is_grey=layout.is_grey(kind))
+
+    def prepare(image: SharedImage) -> AnyArray:
+        steps = images.use_steps(image.kind, is_grey=layout.is_grey(image.kind))
+        return layout.arrange(np.asarray(image.get(steps)))
+
     def prepared(inputs: InputBatch) -> object:
-        if image_in(inputs[0]) is None:
-            return as_they_are(inputs)
-        found = [*map(image_in, inputs)]
-        pictures = [pixels for pixels in found if pixels is not None]
-        if len(pictures) < len(found):
-            return as_they_are(inputs)
-        arrays = [_laid_out(pixels, images, tensor) for pixels in pictures]
+        if not isinstance(as_shared(inputs[0]), SharedImage):
+            return as_they_are(_unshared(inputs))
+        pictures = [one for one in map(as_shared, inputs) if isinstance(one, SharedImage)]
+        if len(pictures) < len(inputs):
+            return as_they_are(_unshared(inputs))
+        arrays = [*map(prepare, pictures)]
         answers = []
         for _, alike in groupby(arrays, np.shape):
             feed = feed_of(cast("Inputs", np.stack([*alike])), network.inputs, address)
@@ -252,24 +264,38 @@ def _without_configuration(
         preparation=images.description,
         is_deep=images.is_changed,
         warnings=images.warnings,
+        steps_for=steps_for if images.is_changed else None,
         lacks_steps=images.lacks_steps,
         on_own_pixels=as_they_are if images.lacks_steps and not takes_floats else None,
     )
 
 
-def _laid_out(pixels: AnyArray, images: ImagePreparer, tensor: Tensor) -> AnyArray:
-    """Prepare an image, and put its colours on the axis that the model declares."""
-    shape = tensor.shape[-3:]
-    has_no_colours = len(tensor.shape) in (2, 3) and shape[0] != 3 and shape[-1] != 3
-    has_colours_last = len(shape) == 3 and shape[0] not in (1, 3) and shape[2] in (1, 3)
-    colours = 1 if has_no_colours else next(iter(shape[2:] if has_colours_last else shape), -1)
-    is_grey = colours == 1 if colours > 0 else pixels.shape[2:] < (3,)
-    array = np.asarray(images(pixels, is_grey=is_grey))
-    if array.ndim != 3:  # The user's function has made something else.
-        return array
-    if has_no_colours:
-        return np.asarray(array[0] if len(shape) == 3 else array.ravel())
-    return array.transpose(1, 2, 0) if has_colours_last else array
+def _unshared(inputs: InputBatch) -> InputBatch:
+    if not isinstance(inputs, list):
+        return inputs
+    return [one.pixels if isinstance(one, SharedImage) else one for one in inputs]
+
+
+class _Layout:
+    """The colours that a model declares for its images, and their axis."""
+
+    def __init__(self, tensor: Tensor) -> None:
+        shape = self._shape = tensor.shape[-3:]
+        self._has_none = len(tensor.shape) in (2, 3) and shape[0] != 3 and shape[-1] != 3
+        self._are_last = len(shape) == 3 and shape[0] not in (1, 3) and shape[2] in (1, 3)
+        self._colours = 1 if self._has_none else next(iter(shape[2 * self._are_last :]), -1)
+
+    def is_grey(self, kind: ImageKind) -> bool:
+        """Return whether the model gets an image grey."""
+        return self._colours == 1 if self._colours > 0 else kind.is_grey
+
+    def arrange(self, array: AnyArray) -> AnyArray:
+        """Move the colours of a prepared image to their axis."""
+        if array.ndim != 3:  # The user's function has made something else.
+            return array
+        if self._has_none:
+            return np.asarray(array[0] if len(self._shape) == 3 else array.ravel())
+        return array.transpose(1, 2, 0) if self._are_last else array
 
 
 def _check_shape(own: tuple[int, ...], tensor: Tensor) -> None:

@@ -9,16 +9,21 @@ from difflib import get_close_matches
 from functools import cache
 from pathlib import Path
 from typing import TYPE_CHECKING, TypeGuard, cast
+from weakref import WeakSet
 
 import numpy as np
 
 from poqi_common.words import listed
 from poqi_ensembles.formats.frames import without_tensors
+from poqi_ensembles.models.cache.reads import unwatched
 from poqi_ensembles.models.data_sets.collation import mapped
-from poqi_ensembles.models.images.preparation import STEPS, ImagePreparer, UsualSteps, image_in
+from poqi_ensembles.models.images.preparation import STEPS, ImagePreparer, UsualSteps
 from poqi_ensembles.models.images.published import of_torchvision, usual_steps_of
+from poqi_ensembles.models.images.shared import SharedImage, as_shared
 from poqi_ensembles.models.model import (
     Features,
+    ImageKind,
+    ImageSteps,
     InputBatch,
     LoadedModel,
     ModelLoadError,
@@ -39,6 +44,12 @@ from poqi_runner.errors import setting
 if TYPE_CHECKING:
     import torch
     from torch.nn import Module
+
+_ALIGNMENT, _HUGE = 64, 1 << 22
+"""Bytes to which torch aligns a tensor, as rounding can depend on that; and a large batch's."""
+
+_loaded: WeakSet[Module] = WeakSet()
+"""The layers of all networks that PoQI has loaded, whose weights may still be in use."""
 
 
 def is_network(given: object) -> TypeGuard[Module]:
@@ -148,7 +159,15 @@ def network_with(given: object, file: str) -> TrainedNetwork:
     network = deepcopy(given) if is_network(given) else given() if callable(given) else given
     if not is_network(network):
         raise ModelLoadError(f"{file} needs an nn.Module, not a {type(network).__name__}")
-    return load_checkpoint(file, lambda _: network)
+    if not _loaded.isdisjoint(layer for layer in network.modules() if _has_weights(layer)):
+        network = deepcopy(network)  # The function returns layers that it has returned before.
+    # The file's digest identifies this model, and concerns no other of the same module.
+    with unwatched():
+        return load_checkpoint(file, lambda _: network)
+
+
+def _has_weights(layer: Module) -> bool:
+    return bool([*layer.parameters(recurse=False), *layer.buffers(recurse=False)])
 
 
 def model_of_trained(
@@ -159,6 +178,7 @@ def model_of_trained(
 ) -> LoadedModel:
     """Move a network that PoQI has loaded to its device; the rest is :func:`model_of_network`."""
     network = trained.network.to(torch_device(options.device))
+    _loaded.update(network.modules())
     loaded = model_of_network(network, address, options, usual)
     return replace(loaded, checkpoint=trained.choice)
 
@@ -185,9 +205,8 @@ def model_of_network(
     batch_size = _fixed_batch_size(network)
 
     def prepared(value: object) -> object:
-        pixels = image_in(value)
-        if pixels is not None:
-            return torch.as_tensor(colours.prepare(pixels))
+        if isinstance(image := as_shared(value), SharedImage):
+            return image.get_tensor(colours.use_steps(image.kind))
         images.done.add("inputs: as they are")
         array = _numbers_in(value)
         return value if array is None else torch.tensor(array)
@@ -205,7 +224,7 @@ def model_of_network(
     def classify(inputs: InputBatch) -> object:
         values = [*map(prepared, inputs)]
         if not all(map(torch.is_tensor, values)):
-            return run(values)
+            return run([one.clone() if isinstance(one, torch.Tensor) else one for one in values])
         return _by_shape(cast("list[torch.Tensor]", values), run_tensor, device, first.dtype)
 
     def placed(value: object) -> object:
@@ -234,6 +253,7 @@ def model_of_network(
         on_tensors=as_loop,
         forward=network.forward,
         prepare_image=prepare_image,
+        steps_for=None if images.lacks_steps else colours.steps_for,
         has_own_steps=images.is_changed,
         lacks_steps=images.lacks_steps,
         doubt_about=images.doubt_about,
@@ -273,12 +293,19 @@ class _Colours:
         self._known: dict[bool, bool] = {}
         """Whether an image is grey -> whether the network has taken it grey."""
         self._guessed: dict[bool, bool] = {}
+        self._used: dict[ImageKind, ImageSteps] = {}
 
-    def prepare(self, pixels: AnyArray) -> object:
-        """Prepare an image for the present call."""
-        own = pixels.shape[2:] < (3,)
-        is_grey = self._known[own] if own in self._known else self._guessed.setdefault(own, own)
-        return self._images(pixels, is_grey=is_grey)
+    def steps_for(self, kind: ImageKind) -> ImageSteps:
+        """Return the steps that a later call will try first."""
+        return self._images.steps_for(kind, is_grey=self._known.get(kind.is_grey, kind.is_grey))
+
+    def use_steps(self, kind: ImageKind) -> ImageSteps:
+        """Return the steps for an image of the present call."""
+        if (steps := self._used.get(kind)) is None:
+            own = kind.is_grey
+            is_grey = self._known[own] if own in self._known else self._guessed.setdefault(own, own)
+            steps = self._used[kind] = self._images.use_steps(kind, is_grey=is_grey)
+        return steps
 
     def tried(self, call: Callable[[], object]) -> object:
         """Make a call; if it fails on a new kind of image, repeat it with the other colours."""
@@ -296,7 +323,7 @@ class _Colours:
             raise
 
     def _settled(self, call: Callable[[], object]) -> object:
-        done = {*self._images.done}
+        done, self._used = {*self._images.done}, {}
         try:
             said = call()
         except Exception:
@@ -341,15 +368,38 @@ def _by_shape(
         batches.setdefault(tensor.shape, []).append(position)
     answers: dict[int, object] = {}
     for positions in batches.values():
-        batch = torch.stack([tensors[position] for position in positions])
+        batch = _stacked([tensors[position] for position in positions])
         said = run(batch.to(device, dtype if batch.is_floating_point() else None))
         rows = np.asarray(without_tensors(said))
         # squeeze() drops the axis of the batch.
         if len(positions) == 1 and rows.shape[:1] != (1,) and rows.ndim != 2:
             rows = rows[None]
         is_single = rows.dtype.kind == "f" and dtype != torch.float64
-        answers.update(zip(positions, rows.astype(np.float32) if is_single else rows, strict=True))
+        rows = rows.astype(np.float32) if is_single else rows
+        if rows.shape[:1] == (len(tensors),) == (len(positions),) and rows.dtype != object:
+            return rows
+        answers.update(zip(positions, rows, strict=True))
     return np.array([answers[position] for position in range(len(tensors))])
+
+
+def _stacked(tensors: list[torch.Tensor]) -> torch.Tensor:
+    """Copy tensors into a batch, so that a network that changes its input harms no other."""
+    import torch
+
+    first = tensors[0]
+    size = first.nbytes * len(tensors)
+    if (
+        size < _HUGE
+        or first.requires_grad
+        or not first.is_cpu
+        or len({one.dtype for one in tensors}) > 1
+    ):
+        return torch.stack(tensors)
+    # NumPy asks for huge pages, which makes the copy three times as quick.
+    memory = np.empty(size + _ALIGNMENT, np.uint8)
+    start = -memory.ctypes.data % _ALIGNMENT
+    batch = torch.from_numpy(memory[start : start + size]).view(first.dtype)
+    return torch.stack(tensors, out=batch.view(len(tensors), *first.shape))
 
 
 def _numbers_in(value: object) -> AnyArray | None:
