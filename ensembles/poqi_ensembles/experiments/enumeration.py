@@ -129,7 +129,7 @@ class Enumeration:
                 f"different samples are tried, not {self._distinct.shape[1]:,}; take fewer "
                 "samples or liars"
             )
-        return cases * int(self._distinct.shape[1]) * models * self._classes
+        return int(cases * self._distinct.shape[1] * models * self._classes)
 
     def search(self, liars: tuple[int, ...]) -> RuleHarm:
         """Try every case with these liars on every sample.

@@ -212,7 +212,9 @@ def file_content(experiment: Experiment, path: Path, warnings: list[str]) -> byt
     rows, made = experiment.rows, experiment.provenance
     if ending in TABLES:
         cells = made.list_cells() if made else {}
-        columns = {**experiment._columns(), **{name: [cells[name]] * len(rows) for name in cells}}
+        columns = experiment._columns()
+        for name, cell in cells.items():
+            columns[name] = [cell] * len(rows)
         return serialized(path, Results(table=lambda: columns), warnings)
     origin = [made.describe()] if made else []
     if ending in FIGURES:
