@@ -20,7 +20,7 @@ from pathlib import Path
 from statistics import median
 from tempfile import TemporaryDirectory
 from time import perf_counter, process_time
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING, NamedTuple, cast
 
 from poqi_common.resources import cores
 
@@ -28,6 +28,8 @@ if TYPE_CHECKING:
     from collections.abc import Callable
 
     from torch.nn import Module
+
+    from poqi_runner.arrays import AnyArray
 
 REAL = ("resnet18", "resnet34", "resnet50")
 
@@ -42,7 +44,7 @@ class Case(NamedTuple):
 
     title: str
     images: Path
-    count: int
+    size: int
     are_photos: bool
     are_real: bool = False
 
@@ -61,7 +63,9 @@ class Images:
         from torchvision.datasets.folder import pil_loader
 
         cell = self.cells[position]
-        picture = pil_loader(cell) if isinstance(cell, Path) else Image.fromarray(cell)
+        picture = (
+            pil_loader(cell) if isinstance(cell, Path) else Image.fromarray(cast("AnyArray", cell))
+        )
         return self.transform(picture), 0
 
 
@@ -92,7 +96,7 @@ def run_loop(case: Case, networks: dict[str, Module]) -> None:
     )
     with torch.inference_mode():
         scores = [[network(batch) for network in networks.values()] for batch, _ in loader]
-    assert sum(len(first) for first, *_ in scores) == case.count
+    assert sum(len(first) for first, *_ in scores) == case.size
 
 
 def run_poqi(case: Case, networks: dict[str, Module]) -> None:
@@ -102,7 +106,7 @@ def run_poqi(case: Case, networks: dict[str, Module]) -> None:
     steps = {"resize": 256, "crop": 224} if case.are_photos else {}
     with TemporaryDirectory() as cache:
         asked = ask(networks, case.images, prepare={**steps, "mean": 0.5, "std": 0.25}, cache=cache)
-    assert len(asked.inputs) == case.count
+    assert len(asked.inputs) == case.size
     assert not any(asked.unanswered.values())
 
 
@@ -114,7 +118,7 @@ def measure(run: Callable[[Case, dict[str, Module]], None], case: Case) -> tuple
     networks = build_networks(case)
     with TemporaryDirectory() as first:
         Image.new("RGB", (SMALL_SIDE, SMALL_SIDE)).save(Path(first, "first.png"))
-        run(case._replace(images=Path(first), count=1), networks)
+        run(case._replace(images=Path(first), size=1), networks)
     wall, processor = perf_counter(), sum(os.times()[:4])
     run(case, networks)
     return perf_counter() - wall, sum(os.times()[:4]) - processor
@@ -131,7 +135,7 @@ def compare(case: Case, rounds: int) -> None:
 
     times = [(*in_process(run_loop), *in_process(run_poqi)) for _ in range(rounds)]
     loop, loop_cpu, own, own_cpu = map(median, zip(*times, strict=True))
-    title = f"{case.count:,} {case.title}"
+    title = f"{case.size:,} {case.title}"
     print(
         f"{title:<48}{loop:7.2f}{own:7.2f}{own / loop:7.2f}{own_cpu / loop_cpu:11.2f}", flush=True
     )

@@ -324,11 +324,10 @@ class CalledModel(AnsweringModel):
 
     def as_image_taker(self) -> ImageTaker | None:
         """Say what the model wants of the images; None unless it is a network that needs any."""
-        if not (
-            self.left and self._model and self._model.steps_for and self._batches.shares_images
-        ):
+        model = self._model
+        if not (self.left and model and model.steps_for and self._batches.shares_images):
             return None
-        waiting, model = self._waiting[self._asked :], self._model
+        waiting = self._waiting[self._asked :]
         return ImageTaker(waiting, self._pending.is_answered, model.steps_for, model.is_deep)
 
     def note_connections(self) -> None:

@@ -230,7 +230,7 @@ class ImagePreparer:
             how, key = "your function", f"function {id(self._function)}"
             apply = partial(_on_picture, self._function, is_grey=is_grey)
         elif usual.transform is None or self._changes or (is_grey and steps.mean[1:]):
-            how, key, apply = str(steps), repr(steps), partial(steps, is_grey=is_grey)
+            how, key, apply = str(steps), repr(steps), partial(steps.__call__, is_grey=is_grey)
         else:
             how = " ".join(filter(None, (str(steps), usual.own_resize, f"({usual.library}'s own)")))
             key = f"{steps!r} {usual.transform!r}"

@@ -183,7 +183,8 @@ def _fitted(column: TensorValues, wanted: Tensor) -> tuple[TensorValues, Tensor]
                 "not fit this type"
             )
     shape = _shape(data.shape, wanted.shape)
-    return np.ascontiguousarray(data).reshape(shape), Tensor(wanted.name, kind, shape)
+    data = cast("TensorValues", np.ascontiguousarray(data))
+    return data.reshape(shape), Tensor(wanted.name, kind, shape)
 
 
 def _shape(own: tuple[int, ...], wanted: tuple[int, ...]) -> tuple[int, ...]:
