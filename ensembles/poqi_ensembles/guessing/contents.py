@@ -58,6 +58,7 @@ class _Contents(NamedTuple):
 
     lines: list[str]
     come_first: bool = False
+    has_offer: bool = False
 
 
 def with_offers(
@@ -72,17 +73,17 @@ def with_offers(
     ``opened`` has the tables that have been read already.
     """
     question = error if isinstance(error, QuestionError) else None
-    below = []
+    contents = _describe(given, request, opened, read, question.rivals if question else ())
+    lines, below = contents.lines, []
     if question is not None:
-        offers = offers_for(question, read)
+        offers = offers_for(question, read, has_offer=contents.has_offer)
         if question.refusal is None or offers.schemas:
             error, below = LayoutError(str(question), question.table), asked(question, *offers)
         else:
             error = question.refusal
-    lines, come_first = _describe(given, request, opened, read, question.rivals if question else ())
     if lines:
         gap = [""] if any(below[:1]) else []
-        below = ["", *lines, *gap, *below] if come_first else [*below, "", *lines]
+        below = ["", *lines, *gap, *below] if contents.come_first else [*below, "", *lines]
         below += ["", _PLAIN_WAY]
     extend_message(error, "".join(f"\n{line}" for line in below))
     return error
@@ -105,10 +106,11 @@ def _describe(
     lines = (
         ["These files have the same fields and rows; select those of the models:"] if groups else []
     )
-    refused = {table.path for table in opened}
+    refused, has_offer = {table.path for table in opened}, False
     for rival in rivals:
         if isinstance(rival, FilesRival) and all(own != [*rival.paths] for _, own in groups):
-            lines += [f"  {rival.caption}:", *_offer(rival.paths, request, read, may_ask=True)]
+            said, has_offer = _offer(rival.paths, request, read, may_ask=True)
+            lines += [f"  {rival.caption}:", *said]
     for number, ((rows, fields), files) in enumerate(groups[:_SHOWN]):
         size = f"{counted(len(files), 'file')} of {counted(rows, 'row')}"
         lines.append(f"  {size}: {first_of([name[:_LONGEST_NAME] for name in fields], _SHOWN)}")
@@ -117,7 +119,9 @@ def _describe(
         if refused in (*earlier, {*files}) or (not files[1:] and any(len(s) > 1 for s in earlier)):
             lines.append(f"    {_some(files)}")
         else:
-            lines += _offer(files, request, read, may_ask=not number)
+            said, is_offer = _offer(files, request, read, may_ask=not number)
+            lines += said
+            has_offer |= is_offer and not number
     if rest := groups[_SHOWN:]:
         lines.append(f"  and {counted(len(rest), 'more group')}")
     for what, files in others.items():
@@ -127,7 +131,8 @@ def _describe(
         lines.append(f"{counted(unknown.total(), 'file')} without a known extension: {endings}")
     if len(paths) == _MOST_FILES:
         lines.append(f"The search ended after {_MOST_FILES:,} files.")
-    return _Contents([*map(printable, lines)], any({*files} != refused for _, files in groups))
+    come_first = any({*files} != refused for _, files in groups)
+    return _Contents([*map(printable, lines)], come_first, has_offer)
 
 
 def _some(files: Sequence[Path]) -> str:
@@ -136,15 +141,15 @@ def _some(files: Sequence[Path]) -> str:
 
 def _offer(
     files: Sequence[Path], request: ReadRequest, read: Reader, *, may_ask: bool
-) -> list[str]:
-    """Try a list of files, and return the lines that offer it, or that say why it is no offer.
+) -> tuple[list[str], bool]:
+    """Try a list of files; return the lines that offer it or say why not, and whether they offer.
 
     With ``may_ask``, a list that would lead to a question is offered with the schemas for that.
     """
     try:
         if len(tried(read, files, (), request.crashed).sources) > 1:
-            return [f"    {spell_selection(files)}"]
-        return [f"    {_some(files)}: only one model"]
+            return [f"    {spell_selection(files)}"], True
+        return [f"    {_some(files)}: only one model"], False
     except DataError as error:
         lines = []
         if may_ask and isinstance(error, QuestionError):
@@ -152,7 +157,7 @@ def _offer(
             for caption, (schema, *parts) in offers_for(error, read, files).schemas.items():
                 offer = f"    {spell_selection(files)}{comma} {as_argument(schema)}"
                 lines += [] if parts else [f"    # {caption}", offer]
-        return lines or [f"    {_some(files)}: {cause_of(error)}"]
+        return lines or [f"    {_some(files)}: {cause_of(error)}"], bool(lines)
 
 
 def _files_below(given: Sequence[Path]) -> Iterator[Path]:

@@ -46,7 +46,10 @@ type Reader = Callable[[Sequence[Path], tuple[Schema, ...]], LoadedAnswers]
 """Repeats the user's call with other files and other schemas; () keeps those of the call."""
 
 _MOST_CELLS = 1_000_000
-"""Number of cells that the trials of one question may read together, unless there are only two."""
+"""Number of cells that the trials of a question may read together, once there is an offer."""
+
+_FEWEST_TRIALS = 3
+"""Number of trials after which even a question without an offer can end."""
 
 _COSTLY_COLUMNS = 8
 """Number of a table's columns that count for this.  Further ones are mostly scores, and quick."""
@@ -118,15 +121,18 @@ def cause_of(error: DataError) -> str:
     return str(error).partition("\n")[0].partition("; ")[0].removesuffix(".")
 
 
-def offers_for(question: QuestionError, read: Reader, paths: Sequence[Path] = ()) -> Offers:
-    """Try the readings of a question on ``paths``; the spare ones only if all others have flaws."""
+def offers_for(
+    question: QuestionError, read: Reader, paths: Sequence[Path] = (), *, has_offer: bool = False
+) -> Offers:
+    """Try the readings of a question on ``paths``; the spare ones only if all others have flaws.
+
+    On large tables the trials end at the first offer, which can be a list of files (``has_offer``).
+    """
     request, tables = question.request, question.files.tables
     cells = sum(one.rows * min(len(one.columns), _COSTLY_COLUMNS) for one in tables)
-    most_trials = max(_MOST_CELLS // max(cells, 1), 2)
+    affordable = _MOST_CELLS // max(cells, 1)
     waiting = [one for one in question.rivals if not isinstance(one, FilesRival)]
     waiting += question.spare
-    if len(waiting) > most_trials:  # The user must be able to confirm the guess.
-        waiting[1:] = sorted(waiting[1:], key=lambda one: one.caption != "as guessed")
     passed: dict[str, tuple[Schema, ...]] = {}
     flaws: dict[tuple[Schema, ...], tuple[bool, ...]] = {}
     seen: set[tuple[Schema, ...]] = set()
@@ -135,7 +141,9 @@ def offers_for(question: QuestionError, read: Reader, paths: Sequence[Path] = ()
     for rival in waiting:
         if rival in question.spare and not all(map(any, flaws.values())):
             continue
-        if len(seen) == most_trials:
+        is_guess = rival.caption == "as guessed"  # The user must be able to confirm the guess.
+        most_trials = affordable if passed or has_offer else max(affordable, _FEWEST_TRIALS)
+        if len(seen) >= most_trials and (has_offer or not is_guess):
             untried.append(rival.caption)
             continue
         own = request._replace(
@@ -145,7 +153,7 @@ def offers_for(question: QuestionError, read: Reader, paths: Sequence[Path] = ()
             first=None,
         )
         try:
-            found, draft = _completed(rival, question.files, own)
+            found, draft = (is_guess and question.guess) or _completed(rival, question.files, own)
         except DataError:
             continue
         if not draft.schemas or draft.schemas in seen or _is_senseless(found, question):

@@ -11,7 +11,9 @@ from poqi_ensembles.formats.registry import ending_of, is_text_file, stem_of
 from poqi_ensembles.formats.table import Table
 from poqi_ensembles.guessing.guess import shortened
 from poqi_ensembles.guessing.layout import LayoutError
+from poqi_ensembles.kinds.assembly import Found
 from poqi_ensembles.kinds.classes.scores import ONE_NUMBER
+from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_ensembles.reading.containers import value_column
 from poqi_ensembles.reading.doubts import Rival
 from poqi_ensembles.reading.field_list import values_by_path
@@ -74,6 +76,7 @@ class QuestionError(LayoutError):
         spare: the readings that count only if all ``rivals`` have flaws.
         keys: the columns that may not vote.
         refusal: the error that stands in its place if there is nothing to offer.
+        guess: what the guess has read, if it has come to its end.
     """
 
     def __init__(
@@ -91,6 +94,7 @@ class QuestionError(LayoutError):
         super().__init__(cause + ("" if re.search(_OPTION, cause) else "."), table, rivals)
         self.files, self.request = files, request
         self.spare, self.keys, self.refusal = spare, keys, refusal
+        self.guess: tuple[Found, LoadedAnswers] | None = None
 
 
 def _fields(table: Table) -> list[str]:

@@ -54,7 +54,7 @@ def guessed(files: GivenFiles, request: ReadRequest, unread: int = 0) -> LoadedA
     if (export := proposed_for_exports(files, request)) is not None:
         # The fields of a known tool are documented, so no check is needed.
         return _with_guess(assembled(export, request))
-    found = None
+    found, reading = None, None
     try:
         check_records_for_task(files, request)
         check_records_for_votes(files, request)
@@ -69,7 +69,10 @@ def guessed(files: GivenFiles, request: ReadRequest, unread: int = 0) -> LoadedA
         if found.is_guess and (doubts := doubts_among(reading.answers.warnings, Topic.GUESS)):
             raise question_about(max(doubts, key=lambda one: bool(one.rivals)), found)
     except DataError as error:
-        raise _as_stop(error, found, files, request) from None
+        stop = _as_stop(error, found, files, request)
+        if isinstance(stop, QuestionError) and found and reading:
+            stop.guess = found, reading
+        raise stop from None
     return _with_guess(reading) if found.is_guess else reading
 
 

@@ -1,4 +1,4 @@
-"""Advise the option or schema that reads the predictions, if a folder hides them in subfolders."""
+"""Notice predictions that a folder hides in subfolders, and write the option that selects files."""
 
 import glob
 import shlex
@@ -6,49 +6,36 @@ from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
-from itertools import islice
 from pathlib import Path
 
 from poqi_common.arguments import spell_either
 from poqi_common.words import counted
-from poqi_ensembles.errors import NoFilesError
 from poqi_ensembles.formats.registry import (
-    READ,
-    ending_of,
     read_tables,
     stem_of,
 )
 from poqi_ensembles.formats.table import Table, TableOptions
-from poqi_ensembles.reading.answers import most, usual
+from poqi_ensembles.reading.answers import usual
 from poqi_ensembles.reading.doubts import Doubt, Rival
 from poqi_ensembles.reading.folders import is_labels, tables_in
 from poqi_ensembles.reading.names import ColumnRole, role_by_name
-from poqi_ensembles.reading.schema import Schema, as_argument
 from poqi_ensembles.reading.spelling import common_start, series_of
 from poqi_runner.errors import DataError
-
-_SEARCHED = 10_000
-"""Maximum number of files among which tables are looked for in the folders further down."""
 
 _LONGEST_LIST = 80
 """Number of characters up to which files are named one by one, and not by a pattern."""
 
 _MOST_OPENED = 10
-"""Maximum number of a pattern's or a folder's files that are opened to count their rows."""
+"""Maximum number of a folder's files that are opened to count their rows."""
 
 _MOST_PARTS = 200
 """Maximum number of parts of one table whose rows are counted; Spark writes so many."""
-
-_LONGEST_ROW = 1 << 16
-"""Size in bytes above which a file is taken to have several rows."""
 
 _MOST_BYTES = 1 << 25
 """Size above which a file is not opened only for advice, unless its header has its length."""
 
 _FAR_MORE = 3
 """Factor from which folders have far more samples than the files beside them."""
-
-_MODEL = "{model}"
 
 
 @dataclass(frozen=True)
@@ -58,60 +45,12 @@ class FilesRival(Rival):
     paths: tuple[Path, ...] = ()
 
 
-def may_have_answers(path: Path) -> bool:
-    """Return whether a file has several rows, and is not called like true labels."""
-    if is_labels(path) or not path.is_file():
-        return False
-    return path.stat().st_size > _LONGEST_ROW or _count_rows(path) > 1
-
-
 def _count_rows(path: Path) -> int:
     """Count the rows of a file; 0 if it is unreadable, or too large to open."""
     if path.suffix == ".npy" or path.stat().st_size <= _MOST_BYTES:
         with suppress(DataError):
             return max(one.rows + one.unread for one in read_tables(path, TableOptions(nrows=1)))
     return 0
-
-
-def check_deeper(folder: Path) -> None:
-    """Check that a folder without models does not have tables two or three folders down.
-
-    Raises:
-        NoFilesError: it has; the message has a pattern for them.
-    """
-    for depth in ("*/*/*", "*/*/*/*"):
-        matches: dict[tuple[str, ...], list[Path]] = {}
-        for path in sorted(islice(folder.glob(depth), _SEARCHED)):
-            parts = path.relative_to(folder).parts
-            if ending_of(path) in READ and not any(part.startswith(".") for part in parts):
-                for level in range(len(parts)):
-                    pattern = (*parts[:level], _MODEL, *parts[level + 1 :])
-                    matches.setdefault(pattern, []).append(path)
-        if matches:
-            best = _choose_pattern(matches)
-            raise NoFilesError(
-                f"{folder} has tables only further down; name them in a schema, such as "
-                f"{as_argument(Schema(files=('/'.join(best),)))}, "
-                f"which matches {len(matches[best])}"
-            )
-
-
-def _choose_pattern(matches: Mapping[tuple[str, ...], Sequence[Path]]) -> tuple[str, ...]:
-    """Return the pattern with the most files; if these have no answers, one with another name."""
-
-    def lacks_answers(pattern: tuple[str, ...]) -> bool:
-        return most(not may_have_answers(path) for path in matches[pattern][:_MOST_OPENED])
-
-    first, *others = sorted(matches, key=lambda pattern: -len(matches[pattern]))
-    if not lacks_answers(first):
-        return first
-    if first[-1] == _MODEL:  # A run has more files than there are models.
-        models = sum(map(may_have_answers, matches[first]))
-        others = [one for one in others if len(matches[one]) >= models]
-    else:
-        level, models = first.index(_MODEL), len(matches[first])
-        others = [one for one in others if one[level] == _MODEL and len(matches[one]) == models]
-    return next((one for one in others if not lacks_answers(one)), first)
 
 
 def doubts_about_folders(folders: Sequence[Path], read: Sequence[Table]) -> list[str]:

@@ -2,11 +2,11 @@
 
 import os
 import re
-from collections.abc import Hashable, Sequence
+from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass, field, replace
 from functools import partial
+from itertools import chain, islice
 from pathlib import Path
-from shlex import quote
 
 from poqi_common.arguments import spell_either
 from poqi_common.output import protect
@@ -26,11 +26,7 @@ from poqi_ensembles.formats.registry import (
 from poqi_ensembles.formats.table import Table, TableOptions
 from poqi_ensembles.reading.doubts import Doubt, about_labels, topic_for
 from poqi_ensembles.reading.fields import default_names
-from poqi_ensembles.reading.file_advice import (
-    check_deeper,
-    doubts_about_folders,
-    may_have_answers,
-)
+from poqi_ensembles.reading.file_advice import doubts_about_folders
 from poqi_ensembles.reading.folders import are_parts, is_labels, tables_in, visible_in_order
 from poqi_ensembles.reading.models import names_file
 from poqi_ensembles.reading.names import role_by_name
@@ -54,6 +50,9 @@ _UNREADABLE = re.compile(
 
 _SHOWN = 5
 """Number of unused files that a list names."""
+
+_SEARCHED = 10_000
+"""Maximum number of folders further down in which tables are looked for."""
 
 _COLUMNS_SHOWN = 20
 """Number of columns that an error names."""
@@ -441,7 +440,8 @@ def _sorted_by_purpose(
         else:
             found.others.append(path.name)
     if not models:
-        check_deeper(folder)
+        if any(map(tables_in, islice(_folders_further_down(folder), _SEARCHED))):
+            raise NoFilesError(f"{folder} has tables only further down; name those of the models")
         raise NoFilesError(
             f"{folder} has no outputs"
             + (f" in a supported format, only {list_files(unread)}" if unread else "")
@@ -454,6 +454,12 @@ def _sorted_by_purpose(
             "save them as .npy, .csv or .parquet"
         )
     return models, labels
+
+
+def _folders_further_down(folder: Path) -> Iterator[Path]:
+    for path in chain(folder.glob("*/*/"), folder.glob("*/*/*/")):
+        if not any(part.startswith(".") for part in path.relative_to(folder).parts):
+            yield path
 
 
 def _parts(path: Path, request: ReadRequest, found: GivenFiles) -> list[Path]:
@@ -470,12 +476,8 @@ def _parts(path: Path, request: ReadRequest, found: GivenFiles) -> list[Path]:
     if not files:
         raise DataError(f"cannot read {path}: it is a folder without tables")
     if not are_parts(files):
-        likely = [*filter(may_have_answers, files)] or files
-        largest = max(likely, key=lambda file: file.stat().st_size).name
-        raise DataError(
-            f"{path} contains {' and '.join(one.name for one in files)}; name the files to read, "
-            f"such as {quote(str(path.parent))}/*/{quote(largest)}"
-        )
+        names = " and ".join(one.name for one in files)
+        raise DataError(f"{path} contains {names}; name the files to read")
     return files
 
 

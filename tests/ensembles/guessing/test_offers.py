@@ -146,7 +146,7 @@ def test_iterators_get_the_offers_of_lists():
     assert offers_in(doubt_about(records)).keys() == expected
 
 
-def test_large_tables_get_two_trials(monkeypatch):
+def test_on_large_tables_the_trials_end_at_the_first_offer(monkeypatch):
     tables = {
         f"net{k}": pd.DataFrame(
             {"id": IDS, "cat": votes(k), "dog": votes(k + 4), "fox": 1 - votes(k)}
@@ -160,7 +160,7 @@ def test_large_tables_get_two_trials(monkeypatch):
         load, "read_tables", lambda *given: readings.append(1) or read_tables(*given)
     )
     assert "Not tried" in doubt_about(tables)
-    assert len(readings) == 3
+    assert len(readings) == 2
 
 
 def test_the_reason_why_a_file_is_left_out_is_about_that_file():

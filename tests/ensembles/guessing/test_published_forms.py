@@ -104,8 +104,9 @@ def test_tables_further_down_are_found_by_the_advised_pattern(tmp_path: Path) ->
         written(tmp_path / name / "plain" / "result.csv", "prediction", *PETS)
     with pytest.raises(ValueError, match="only further down") as refusal:
         poqi.agree(tmp_path)
-    (pattern,) = re.findall("schema={'files': '(.*)'}", str(refusal.value))
-    assert poqi.agree(tmp_path, files=pattern).nodes == WORKERS
+    (pattern,) = re.findall(r"glob\('(.*)'\)", str(refusal.value))
+    files = sorted(tmp_path.glob(str(Path(pattern).relative_to(tmp_path))))
+    assert poqi.agree(files).nodes == tuple(f"{name}/plain/result" for name in WORKERS)
 
 
 @pytest.mark.slow

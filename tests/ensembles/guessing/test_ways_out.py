@@ -139,9 +139,7 @@ def with_fields_as_samples():
     [
         (with_metrics, "(--outputs .*)", ""),
         (with_histories, "(--outputs .*)", ""),
-        (with_histories, "files to read, such as (.*)", "--outputs"),
         (further_down, "(--outputs .*)", ""),
-        (further_down, "(--schema .*), which", ""),
         (with_gold, "(--labels .*)", ""),
         (with_a_copy, "(--exclude .*)", ""),
         (with_crossval, "(--exclude .*)", ""),

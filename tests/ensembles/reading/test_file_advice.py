@@ -8,9 +8,8 @@ import numpy as np
 import pandas as pd
 import pytest
 
-import poqi
 from poqi_ensembles.load import python_request, read
-from poqi_ensembles.reading.file_advice import may_have_answers, spell_selection
+from poqi_ensembles.reading.file_advice import spell_selection
 from tests.ensembles.helpers.read_files import doubt_about, refusal_of, screen_of, vote_and_warnings
 
 VOTES = np.arange(30) % 3
@@ -29,41 +28,30 @@ def save(folders, names, votes=VOTES):
             np.save(Path("runs", folder, name), ARRAYS.get(name, votes))
 
 
-@pytest.mark.slow_after_first
+def advised_files(cause="if these are the models"):
+    found = re.search(rf"{cause}.*?^    (\[[^\n]*])$", doubt_about("runs"), re.M | re.S)
+    return found and literal_eval(found[1])
+
+
+@pytest.mark.slow
 @pytest.mark.parametrize(
-    ("contents", "pattern"),
+    ("contents", "advised"),
     [
-        ({"a/x b/x c/x d/x": "acc auc labels out"}, "{model}/x/out.npy"),
-        ({"a/x b/x c/x": "acc out raw"}, "{model}/x/out.npy"),
-        ({"a/x b/x": "acc out y_true"}, "{model}/x/out.npy"),
-        ({"a/x b/x": "acc auc out raw y_true"}, "{model}/x/out.npy"),
-        ({"x/a/y x/b/y": "gt out"}, "x/{model}/y/out.npy"),
-        ({"a/x b/x": "brief out"}, "{model}/x/brief.npy"),
-        ({"a/x b/x c/x": "labels", "a/x b/x": "out"}, "{model}/x/labels.npy"),
-        ({"a/x b/x": "acc labels"}, "{model}/x/acc.npy"),
-        ({"x/y x/z": "ann bob labels"}, "x/y/{model}"),
-        ({"a/x b/x": "out", "a/.old b/.old c/.old": "out"}, "{model}/x/out.npy"),
+        ({"a/x b/x c/x": "acc auc labels out"}, "a/x/out b/x/out c/x/out"),
+        ({"a/x b/x c/x": "acc out raw"}, "a/x/out b/x/out c/x/out"),
+        ({"a/x b/x": "acc auc out raw y_true"}, "a/x/out b/x/out"),
+        ({"x/a/y x/b/y": "gt out"}, "x/a/y/out x/b/y/out"),
+        ({"a/x b/x": "brief out"}, "a/x/out b/x/out"),
+        ({"a/x b/x c/x": "labels", "a/x b/x": "out"}, "a/x/out b/x/out"),
+        ({"x/y x/z": "ann bob eve labels"}, "x/y/ann x/y/bob x/y/eve"),
+        ({"a/x b/x": "out", "a/.old b/.old c/.old": "out"}, "a/x/out b/x/out"),
+        ({"a b": "labels out"}, "a/out b/out"),
     ],
 )
-def test_an_advised_schema_passes_over_true_labels_and_single_rows(contents, pattern):
+def test_the_first_list_has_one_file_of_each_model_in_subfolders(contents, advised):
     for folders, names in contents.items():
         save(folders, names)
-    with pytest.raises(ValueError, match="only further down") as refusal:
-        poqi.agree("runs")
-    assert pattern in str(refusal.value).splitlines()[0]
-
-
-@pytest.mark.parametrize(("names", "advised"), [("labels out", "out"), ("acc labels", "labels")])
-def test_so_does_the_advice_for_folders_with_several_files(names, advised):
-    save("a b", names)
-    with pytest.raises(ValueError, match=rf"such as runs/\*/{advised}.npy"):
-        poqi.agree("runs")
-
-
-def advised_files():
-    said = doubt_about("runs")
-    found = re.search(r"if these are the models.*?^    (\[[^\n]*])$", said, re.M | re.S)
-    return found and literal_eval(found[1])
+    assert advised_files("") == [f"runs/{one}.npy" for one in advised.split()]
 
 
 @pytest.mark.slow
@@ -142,22 +130,21 @@ def test_a_folder_of_labels_is_called_a_folder(name):
     assert refusal_of("runs", "--labels", name).endswith(f"{name}: it is a folder; name a file")
 
 
-@pytest.mark.parametrize(("size", "is_likely"), [(65_536, False), (65_537, True)])
-def test_a_large_file_is_taken_to_have_several_rows(size, is_likely):
-    Path("out.npy").write_bytes(bytes(size))
-    assert may_have_answers(Path("out.npy")) == is_likely
-
-
+@pytest.mark.slow
 def test_the_longest_sheet_of_a_workbook_counts():
-    with pd.ExcelWriter("out.xlsx") as book:
-        pd.DataFrame({"accuracy": [0.9]}).to_excel(book, sheet_name="summary", index_label="run")
-        pd.DataFrame({"answer": VOTES}).to_excel(book, sheet_name="answers", index_label="id")
-    assert may_have_answers(Path("out.xlsx"))
+    save(".", "one two", VOTES[:10])
+    save("a b", "acc")
+    for name in "ab":
+        with pd.ExcelWriter(f"runs/{name}/out.xlsx") as book:
+            pd.DataFrame({"accuracy": [0.9]}).to_excel(book, sheet_name="all", index_label="run")
+            pd.DataFrame({"answer": VOTES}).to_excel(book, sheet_name="answers", index_label="id")
+    assert "left out have 30" in doubt_about("runs")
 
 
-def test_a_broken_link_has_no_answers():
-    Path("out.npy").symlink_to("lost.npy")
-    assert not may_have_answers(Path("out.npy"))
+def test_a_broken_link_is_not_offered():
+    save("a/x b/x", "out")
+    Path("runs/a/x/raw.npy").symlink_to("lost.npy")
+    assert advised_files("") == ["runs/a/x/out.npy", "runs/b/x/out.npy"]
 
 
 @pytest.mark.slow
