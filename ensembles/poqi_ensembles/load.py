@@ -166,7 +166,7 @@ def _read(
         if not paths and not request.parts[0].role:
             reading = with_doubt_about_models(reading, request, lambda: source)
     warnings = (*reading.answers.warnings, *doubts_about_labels(reading))
-    warnings = without_doubts(warnings, request.parts[0], reading.answers.guess)
+    warnings = without_doubts(warnings, request.parts[0], reading.answers.guess, request.is_vote)
     reading = replace(reading, answers=reading.answers._replace(warnings=warnings))
     return _with_inputs(reading, source.inputs) if isinstance(source, AskedModels) else reading
 

@@ -33,7 +33,7 @@ from poqi_ensembles.kinds.shifted_ids import doubts_about_first_id
 from poqi_ensembles.kinds.truth import TruthFinder, TruthSearch
 from poqi_ensembles.reading.align import SampleAxis, align, column_beside
 from poqi_ensembles.reading.answers import Complaints, ModelAnswers, most
-from poqi_ensembles.reading.doubts import Doubt, Rival, Topic, for_purpose, topic_for
+from poqi_ensembles.reading.doubts import Doubt, Rival, Topic, topic_for
 from poqi_ensembles.reading.file_patterns import without_needless_ignores
 from poqi_ensembles.reading.files import GivenFiles
 from poqi_ensembles.reading.label_match import LabelSource, MatchedBy
@@ -357,9 +357,8 @@ def _with_findings(
     running = [model.name for model in search.models if model.name not in crashed]
     authors = {name: files.authors.get(name, []) for name in running}
     caveats = (*warnings_about_authors(authors),)
-    warnings = (*caveats, *files.warnings, *complaints.warnings, *reading.answers.warnings)
     answers = reading.answers._replace(
-        warnings=for_purpose(warnings, is_vote=search.request.is_vote),
+        warnings=(*caveats, *files.warnings, *complaints.warnings, *reading.answers.warnings),
         may_be_crowd=len(files.tables) < len(selected.models) or not were_asked,
         unreadable=reading.answers.unreadable + sum(model.unread for model in models),
         key_columns=None if reading.kind == "masks" else key_columns_of(reading, search),

@@ -80,16 +80,6 @@ def topic_for(voters: int, models: int, faults: int | None = None) -> Topic:
     return Topic.ANSWERS if voters > tolerated or voters == models else Topic.VOTER
 
 
-def for_purpose(warnings: Iterable[str], *, is_vote: bool) -> tuple[str, ...]:
-    """Let doubts about a few voters stop a report, which judges each, but not a mere vote."""
-    return tuple(
-        (str(one) if is_vote else Doubt(one, topic=Topic.ANSWERS))
-        if isinstance(one, Doubt) and one.topic is Topic.VOTER
-        else one
-        for one in warnings
-    )
-
-
 def doubts_among(warnings: Iterable[str], *topics: Topic) -> list[Doubt]:
     """Return the doubts about ``topics``."""
     return [one for one in warnings if isinstance(one, Doubt) and one.topic in topics]
@@ -104,14 +94,20 @@ def stop_at_doubts(warnings: Iterable[str]) -> None:
     without_doubts([*warnings], Schema(), "")
 
 
-def without_doubts(warnings: Sequence[str], schema: Schema, guess: str) -> tuple[str, ...]:
+def without_doubts(
+    warnings: Sequence[str], schema: Schema, guess: str, is_vote: bool = False
+) -> tuple[str, ...]:
     """Return the warnings that may stand beside a figure; ``guess`` shows what was guessed.
+
+    Doubts about a few voters stop a report, which judges each of them, but not what ``is_vote``.
 
     Raises:
         DataError: there is a doubt that the user has not settled.
     """
     about_truth = doubts_among(warnings, Topic.LABELS)
     causes: list[str] = [*doubts_among(warnings, Topic.ANSWERS)]
+    if not is_vote:
+        causes += doubts_among(warnings, Topic.VOTER)
     if not schema.trust_labels:
         trust = as_argument(Schema(trust_labels=True))
         causes += [f"{one}; if the true labels are meant so, add {trust}" for one in about_truth]

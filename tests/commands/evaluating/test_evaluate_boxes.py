@@ -164,7 +164,7 @@ def test_tables_with_corners_stay_tables_with_corners(models: Path) -> None:
 def test_what_a_box_means_is_asked_about(models: Path, capsys: pytest.CaptureFixture[str]) -> None:
     corner = [{"image_id": 1, "category_id": 3, "bbox": [10, 10, 50, 60], "score": 1}]
     (models / "yolo.json").write_text(json.dumps(corner), encoding="utf-8")
-    assert main(COMMAND) == 0
+    assert main(COMMAND) == 2
     assert "yolo.json is read as xywh, like most files" in capsys.readouterr().err
     assert main([*COMMAND, "--nodes", "yolo,ssd"]) == 2
     assert "use --kind xyxy or --kind xywh" in capsys.readouterr().err
@@ -233,7 +233,7 @@ def test_other_names_for_classes_are_noticed(
     models: Path, capsys: pytest.CaptureFixture[str]
 ) -> None:
     (models / "yolo.json").write_text(json.dumps(detections(0, 1, label=7)), encoding="utf-8")
-    assert main(COMMAND) == 0
+    assert main(COMMAND) == 2
     assert "yolo has no class in common with the other models" in capsys.readouterr().err
 
 
