@@ -147,6 +147,7 @@ def _read(
     if paths and isinstance(source, Mapping):
         request = request._replace(file_names=dict(zip(paths, map(str, source), strict=True)))
     if isinstance(source, AskedModels):
+        source._protect_inputs()
         request = request._replace(classes=request.classes or source.classes)
     elif paths and not request.schemas and (beside := root_of(paths) / SCHEMA_FILE).is_file():
         request = request._replace(schemas=schemas_of(beside))

@@ -111,3 +111,11 @@ def test_no_result_replaces_labels_schemas_or_masks():
     for name in "abc":
         Image.fromarray(np.eye(4, dtype=np.uint8)).save(f"{name}.png")
     assert_kept(poqi.agree([*Path().glob("*.png")], kind="masks"), "a.png", overwrite=True)
+
+
+def test_a_vote_of_asked_models_replaces_neither_their_inputs_nor_their_outputs():
+    Path("texts.csv").write_text("text\nant\nelephant\n")
+    models = {name: lambda texts: [text[0] for text in texts] for name in "abc"}
+    asked = poqi.ask(models, "texts.csv", cache="cache")
+    for name in "texts.csv", "cache/a.npz":
+        assert_kept(poqi.agree(asked), name, overwrite=True)
