@@ -16,6 +16,7 @@ from poqi.main import main
 from poqi_ensembles.models.asking import groups, supply
 from poqi_ensembles.models.images.preparation import Preparation
 from poqi_ensembles.models.inputs import input_set
+from poqi_ensembles.models.networks.hub import PictureEncoder
 
 pytestmark = [pytest.mark.torch, pytest.mark.usefixtures("own_folder")]
 
@@ -331,3 +332,15 @@ def test_a_huge_image_is_refused_without_a_change_to_the_filters(monkeypatch):
         assert ask({"a": network()}).unanswered == {"a": 1}
         assert warnings.filters == filters
     assert [str(one.message).count("too large") for one in said] == [1]
+
+
+def test_processors_of_timm_share_their_steps_only_if_every_digit_is_equal():
+    pytest.importorskip("timm")
+    transformers = pytest.importorskip("transformers")
+
+    def steps_of(name, mean):
+        known = {"architecture": name, "input_size": (3, 8, 8), "mean": [mean] * 3}
+        return PictureEncoder(transformers.TimmWrapperImageProcessor(known, name)).steps
+
+    assert steps_of("resnet18", 0.48145466).key == steps_of("resnet50", 0.48145466).key
+    assert steps_of("resnet18", 0.48145466).key != steps_of("resnet18", 0.4815).key

@@ -334,8 +334,8 @@ class PictureEncoder:
 
 def _describe(processor: object) -> str:
     """Return a text that is equal for processors that take the same steps."""
-    # The settings of a processor for timm are the whole configuration, with the model's name.
-    return f"{type(processor)} {getattr(processor, 'val_transforms', processor)!r}"
+    # A processor for timm prints the model's name too, and its transform prints rounded numbers.
+    return f"{type(processor)} {getattr(processor, 'data_config', processor)!r}"
 
 
 class TextEncoder:
