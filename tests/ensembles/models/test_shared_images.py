@@ -5,6 +5,8 @@ import threading
 import warnings
 import weakref
 from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 from pathlib import Path
 
 import numpy as np
@@ -90,11 +92,11 @@ def saved_networks(count=3):
     return networks
 
 
-def by_loop(one, size, files=None, resize=10):
+def by_loop(one, size, files=None, resize=10, crop=8):
     """Return the scores of torchvision's steps and a ``DataLoader``."""
     steps = torchvision.transforms
     transform = steps.Compose(
-        [steps.Resize(resize), steps.CenterCrop(8), steps.ToTensor(), steps.Normalize(0.5, 0.25)]
+        [steps.Resize(resize), steps.CenterCrop(crop), steps.ToTensor(), steps.Normalize(0.5, 0.25)]
     )
     load = torchvision.datasets.folder.pil_loader
     images = [transform(load(file)) for file in files or sorted(Path("photos").iterdir())]
@@ -295,6 +297,28 @@ def test_all_threads_prepare_while_a_network_runs():
     images = np.arange(8, dtype=np.uint8)[:, None, None, None].repeat(8, 1).repeat(8, 2)
     ask([network(wait)], images.repeat(3, 3), prepare=steps, batch_size=2)
     assert not meeting.broken
+
+
+def test_a_transform_gets_one_core_and_the_networks_keep_theirs(request):
+    request.addfinalizer(partial(torch.set_num_threads, torch.get_num_threads()))
+    torch.set_num_threads(3)
+    cores = set()
+
+    def steps(picture):
+        cores.add(("steps", torch.get_num_threads()))
+        return torch.zeros(3, 8, 8)
+
+    ask([network(lambda _: cores.add(("network", torch.get_num_threads())))], prepare=steps)
+    with ThreadPoolExecutor() as pool:
+        cores.add(("later", pool.submit(torch.get_num_threads).result()))
+    assert cores == {("steps", 1), ("network", 3), ("later", 3)}
+
+
+def test_large_images_reach_each_network_as_from_the_loop():
+    spoil = torch.nn.Sequential(torch.nn.ReLU(inplace=True), torch.nn.Flatten())
+    ask({"a": spoil, "b": torch.nn.Flatten()}, prepare={**STEPS, "resize": 112, "crop": 110})
+    wanted = by_loop(torch.nn.Flatten(), 7, resize=112, crop=110)
+    np.testing.assert_array_equal(scores_of("b"), wanted)
 
 
 @pytest.mark.parametrize("seed", range(2))

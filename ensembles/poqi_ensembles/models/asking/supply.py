@@ -6,11 +6,12 @@ processes, they need no copy of the results, and take any function of the user's
 An image's *rank* is its place among the inputs that any of the networks waits for.
 """
 
+import sys
 from array import array
 from bisect import bisect_left
-from collections.abc import Callable, Iterable, Mapping, Sequence
-from contextlib import ExitStack
-from threading import Condition, Lock, Thread
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import ExitStack, contextmanager
+from threading import Condition, Lock, Semaphore, Thread
 from typing import NamedTuple, Self
 
 from poqi_common.resources import cores
@@ -44,6 +45,29 @@ class ImageTaker(NamedTuple):
     is_deep: bool
 
 
+@contextmanager
+def _limiting_torch() -> Iterator[Callable[[], object]]:
+    """Yield a function after which torch does the calling thread's work on one core.
+
+    A worker of a ``DataLoader`` does the same.  Otherwise each step of a transform would wait for
+    all cores, which are busy.  The setting also has a part for all threads, which is restored.
+    """
+    torch = sys.modules.get("torch")
+    if torch is None or not torch.backends.openmp.is_available() or torch.get_num_threads() == 1:
+        yield lambda: None
+        return
+
+    def limit() -> None:
+        torch.get_num_threads()  # A thread's first call would undo the limit.
+        torch.set_num_threads(1)
+
+    usual = torch.get_num_threads()
+    try:
+        yield limit
+    finally:
+        torch.set_num_threads(usual)
+
+
 class ImageSupply:
     """Context in which the threads run.  Only the network that is furthest behind may take."""
 
@@ -54,9 +78,8 @@ class ImageSupply:
         self._takers = dict(sorted(takers.items(), key=lambda pair: not pair[1].is_deep))
         self._order = sorted({at for taker in takers.values() for at in taker.waiting})
         self._limit = _GIVEN_BATCH_BYTES if has_given_size else _BATCH_BYTES
-        self._threads = [
-            Thread(target=self._work, daemon=True) for _ in range(min(cores(), len(self._order)))
-        ]
+        self._thread_count = min(cores(), len(self._order))
+        self._threads: list[Thread] = []
         self._values: dict[int, Mapping[bool, object]] = {}
         """Position -> ``is_deep`` of a network -> the input, or why it cannot be read."""
         self._sums = array("q", [0])
@@ -73,16 +96,31 @@ class ImageSupply:
 
     def __enter__(self) -> Self:
         with ExitStack() as stack:
-            if self._threads:
+            if self._thread_count:
                 stack.enter_context(refusing_bombs())
-            stack.callback(self._close)
-            for thread in self._threads:
-                thread.start()
+                stack.callback(self._close)
+                self._start_threads()
             self._stack = stack.pop_all()
         return self
 
     def __exit__(self, *_: object) -> None:
         self._stack.close()
+
+    def _start_threads(self) -> None:
+        started = Semaphore(0)
+        with _limiting_torch() as limit_this_thread:
+
+            def run() -> None:
+                try:
+                    limit_this_thread()
+                finally:
+                    started.release()
+                self._work()
+
+            for _ in range(self._thread_count):
+                self._threads.append(Thread(target=run, daemon=True))
+                self._threads[-1].start()
+                started.acquire()
 
     def _close(self) -> None:
         with self._lock:
@@ -136,7 +174,7 @@ class ImageSupply:
 
     def _may_go_on(self) -> bool:
         # However large the images are, each thread has one to work on.
-        if self._is_closed or self._claimed < self._taken + len(self._threads):
+        if self._is_closed or self._claimed < self._taken + self._thread_count:
             return True
         is_wanted = self._claimed < self._wanted and self._held < self._limit
         return is_wanted or self._held < 2 * self._largest + _AHEAD_BYTES

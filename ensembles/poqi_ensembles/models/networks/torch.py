@@ -45,8 +45,11 @@ if TYPE_CHECKING:
     import torch
     from torch.nn import Module
 
-_ALIGNMENT, _HUGE = 64, 1 << 22
-"""Bytes to which torch aligns a tensor, as rounding can depend on that; and a large batch's."""
+_ALIGNMENT = 64
+"""Bytes to which torch aligns a tensor; the rounding of its results can depend on that."""
+
+_LARGE = 1 << 15
+"""Number of values from which torch copies a tensor with several threads."""
 
 _loaded: WeakSet[Module] = WeakSet()
 """The layers of all networks that PoQI has loaded, whose weights may still be in use."""
@@ -387,19 +390,17 @@ def _stacked(tensors: list[torch.Tensor]) -> torch.Tensor:
     import torch
 
     first = tensors[0]
-    size = first.nbytes * len(tensors)
-    if (
-        size < _HUGE
-        or first.requires_grad
-        or not first.is_cpu
-        or len({one.dtype for one in tensors}) > 1
+    if first.numel() < _LARGE or not all(
+        one.dtype == torch.float32 and one.is_cpu and not one.requires_grad for one in tensors
     ):
         return torch.stack(tensors)
-    # NumPy asks for huge pages, which makes the copy three times as quick.
+    # For each tensor, torch would wait for its threads, whose cores are busy with the next images.
+    # Besides, NumPy asks for huge pages, which makes the copy three times as quick.
+    size = first.nbytes * len(tensors)
     memory = np.empty(size + _ALIGNMENT, np.uint8)
     start = -memory.ctypes.data % _ALIGNMENT
-    batch = torch.from_numpy(memory[start : start + size]).view(first.dtype)
-    return torch.stack(tensors, out=batch.view(len(tensors), *first.shape))
+    batch = memory[start : start + size].view(np.float32).reshape(len(tensors), *first.shape)
+    return torch.from_numpy(np.stack([one.numpy() for one in tensors], out=batch))
 
 
 def _numbers_in(value: object) -> AnyArray | None:
