@@ -91,7 +91,7 @@ def test_a_true_tag_that_no_model_lists_is_missed_and_named(read):
     assert read(SETS, TABLE) == (1, "")
     share, said = read(SETS, TABLE.assign(hail=1))
     assert share == 0.75
-    assert said.startswith("no model gives the true tags hail;")
+    assert said.startswith("stop: no model gives the true tags hail;")
 
 
 @pytest.mark.slow
