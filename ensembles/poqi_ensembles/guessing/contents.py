@@ -19,7 +19,7 @@ from poqi_ensembles.formats.header import is_unnamed
 from poqi_ensembles.formats.registry import READ, ending_of, stem_of, table_in
 from poqi_ensembles.formats.table import Table, TableOptions
 from poqi_ensembles.guessing.layout import LayoutError
-from poqi_ensembles.guessing.offers import Reader, cause_of, offers_for, tried
+from poqi_ensembles.guessing.offers import Reader, offers_for, tried
 from poqi_ensembles.guessing.questions import QuestionError, asked
 from poqi_ensembles.reading.doubts import Rival
 from poqi_ensembles.reading.file_advice import FilesRival, spell_selection
@@ -157,7 +157,7 @@ def _offer(
             for caption, (schema, *parts) in offers_for(error, read, files).schemas.items():
                 offer = f"    {spell_selection(files)}{comma} {as_argument(schema)}"
                 lines += [] if parts else [f"    # {caption}", offer]
-        return lines or [f"    {_some(files)}: {cause_of(error)}"], bool(lines)
+        return lines or [f"    {_some(files)}: {str(error).splitlines()[0]}"], bool(lines)
 
 
 def _files_below(given: Sequence[Path]) -> Iterator[Path]:

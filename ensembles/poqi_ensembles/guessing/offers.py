@@ -63,7 +63,7 @@ class Offers(NamedTuple):
 
     Attributes:
         schemas: caption -> the schemas of each reading that has passed its trial, the best first.
-        remarks: why no likelier reading is among them, and which ones were not tried.
+        remarks: why the guess or a likelier reading is not among them, and what was not tried.
     """
 
     schemas: dict[str, tuple[Schema, ...]]
@@ -116,11 +116,6 @@ def size_of(reading: LoadedAnswers) -> str:
     return f"{counted(len(reading.sources), 'model')}, {counted(reading.samples, 'sample')}"
 
 
-def cause_of(error: DataError) -> str:
-    """Return why a trial has failed, without the advice, which nobody has tried."""
-    return str(error).partition("\n")[0].partition("; ")[0].removesuffix(".")
-
-
 def offers_for(
     question: QuestionError, read: Reader, paths: Sequence[Path] = (), *, has_offer: bool = False
 ) -> Offers:
@@ -164,7 +159,8 @@ def offers_for(
         try:
             reading = tried(read, paths, draft.schemas, request.crashed)
         except DataError as error:
-            remarks += [] if passed else [f"Tried in vain, {rival.caption}: {cause_of(error)}."]
+            if is_guess or not passed:  # Its cause can name the option that it lacks.
+                remarks.append(f"Tried in vain, {rival.caption}: {str(error).splitlines()[0]}")
             continue
         passed[f"{rival.caption}: {size_of(reading)}"] = draft.schemas
         flaws[draft.schemas] = *_list_flaws(found, draft, request), bool(doubt)

@@ -75,7 +75,7 @@ def test_a_note_with_numbers_does_not_beat_the_answers_of_a_crowd(tmp_path: Path
     ]
     columns = ["HITId", "Note", "AssignmentId", "WorkerId", "Answer.pet"]
     pd.DataFrame(rows, columns=columns).to_csv(tmp_path / "batch.csv", index=False)
-    question = question_about(tmp_path / "batch.csv", "the answers may be in Answer.pet")
+    question = question_about(tmp_path / "batch.csv", "the answers may be in Answer.pet", least=1)
     assert re.search(r"Answer\.pet +3 +(cat|dog|fox), ", question)
 
 

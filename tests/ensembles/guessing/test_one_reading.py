@@ -107,8 +107,10 @@ def test_columns_are_counts_only_if_every_row_says_so(tmp_path: Path) -> None:
         vote_on(counts)
     counts.loc[7, "cat"] += 1
     counts["image"] = [f"{row}.png" if row % 15 else None for row in range(40)]
-    offers = offered_for(counts, "most rows of the table add up to 9")
-    assert [len(vote_on(counts, schema=one).nodes or "1") for one in offers] == [1, 3]
+    offer, _ = offered_for(
+        counts, "(?s)most rows of the table add up to 9.*in vain, if it has count"
+    )
+    assert len(vote_on(counts, schema=offer).nodes) == 3
     # With a rare class, the votes of most rows add up too.
     rare = 1 + (random.random((5, 200)) < 0.01)
     assert_that_all_vote(dict(zip("abcde", rare.tolist(), strict=True)), {}, tmp_path)

@@ -141,6 +141,7 @@ def test_columns_and_rows_are_matched_by_their_names(tmp_path: Path) -> None:
 @pytest.mark.parametrize("names", [("18_24", "25_34", "35_44", "45_54"), ("False", "True")])
 def test_names_can_look_like_numbers_to_python(names: tuple[str, ...], tmp_path: Path) -> None:
     shown = PROBABILITIES[:, :, : len(names)]
+    shown = shown / shown.sum(axis=2, keepdims=True)
     vote = as_guessed(tables(tmp_path, names, lambda node, sample: [], shown))
     assert (len(vote.labels), vote.classes) == (SAMPLES, names)
 
