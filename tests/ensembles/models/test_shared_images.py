@@ -56,8 +56,7 @@ def counts(own_folder, monkeypatch):
 
     def counted(name, function):
         def call(*given, **named):
-            if named.get("is_rgb", True):  # Otherwise it is for a function, or for a thumbnail.
-                events.append(name)
+            events.append(name)
             return function(*given, **named)
 
         return call
@@ -140,7 +139,7 @@ def test_a_function_between_networks_does_not_part_them_nor_change_the_order(cou
     models = {"a": network(), "f": lambda images: [0] * len(images), "b": network()}
     with pytest.warns(UserWarning, match="f does not use prepare"):
         assert [*ask(models).files] == [*models]
-    assert counts() == (COUNT, COUNT)
+    assert counts() == (2 * COUNT, COUNT)
 
 
 def test_arrays_are_prepared_once_as_torchvision_does(counts):
