@@ -41,7 +41,7 @@ def test_the_ending_selects_the_format(name, part, tmp_path):
 
 
 def test_a_figure_is_drawn_for_the_ending_of_a_picture(tmp_path, monkeypatch):
-    monkeypatch.setattr(result, "rendered", lambda figure, ending: ending.encode())
+    monkeypatch.setattr(result, "rendered", lambda figure, ending, _: ending.encode())
     monkeypatch.setattr(result, "draw", lambda rows: None)
     result_with(HONEST).save(tmp_path / "figure.SVG")
     assert (tmp_path / "figure.SVG").read_text() == ".svg"
