@@ -13,6 +13,7 @@ from poqi_ensembles.formats.json import excess_of
 from poqi_ensembles.formats.table import Column, Table, some_rows, thinned
 from poqi_ensembles.guessing.groups import ALL_USED
 from poqi_ensembles.guessing.layout import (
+    CountsError,
     LayoutError,
     LayoutRival,
     SharedColumns,
@@ -211,14 +212,15 @@ def _refuse_counts(table: Table, names: Sequence[str]) -> None:
     """Check that a lone table does not have the counts of anonymous votes.
 
     Raises:
-        LayoutError: every row adds up as they do; or most do, which leaves two readings.
+        CountsError: every row adds up as they do.
+        LayoutError: most rows do, which leaves two readings.
     """
     columns = table.scalars
     rows = rows_of(columns[name] for name in names)
     if not 1 < (total := constant_sum(rows) or 0) <= _FEW_VOTERS or any(map(is_model, columns)):
         return
     if (np.sum([as_numbers(columns[name].cells) for name in names], axis=0) == total).all():
-        raise LayoutError(
+        raise CountsError(
             f"{table.path} seems to have counts of how often each class was chosen, {total:g} in a "
             "row; counts do not say who gave which vote, and a vote needs each voter's answers",
             table,

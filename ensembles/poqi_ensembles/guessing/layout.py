@@ -104,6 +104,10 @@ class LayoutError(DataError):
         self.rivals = rivals
 
 
+class CountsError(LayoutError):
+    """Error for counts of anonymous votes, of which every reading would be wrong."""
+
+
 @dataclass(frozen=True, eq=False)
 class SharedColumns:
     """What is known about a group of tables with the same columns, for inferring their layout.

@@ -7,7 +7,7 @@ from poqi_ensembles.guessing.axes import with_doubt_about_models
 from poqi_ensembles.guessing.evidence import checked, question_about
 from poqi_ensembles.guessing.guess import understood
 from poqi_ensembles.guessing.label_studio import proposed_for_exports
-from poqi_ensembles.guessing.layout import LayoutError, TableLayout
+from poqi_ensembles.guessing.layout import CountsError, LayoutError, TableLayout
 from poqi_ensembles.guessing.named_truth import (
     check_records_for_task,
     propose_for_task,
@@ -80,6 +80,8 @@ def _as_stop(
     error: DataError, found: Found | None, files: GivenFiles, request: ReadRequest
 ) -> DataError:
     """Turn the error of a guess into a question with all readings that may be right, if any."""
+    if isinstance(error, CountsError):
+        return QuestionError(str(error), error.table, (), files, request)
     stop, refusal = as_question(error, files, request.kind), None
     if found is None and not isinstance(stop, RequestError | TooLargeError):
         if doubt := votes_without_guess(files, request):

@@ -105,6 +105,12 @@ def test_columns_are_counts_only_if_every_row_says_so(tmp_path: Path) -> None:
     counts = pd.DataFrame(random.multinomial(9, [0.3, 0.3, 0.4], 40), columns=["cat", "dog", "fox"])
     with pytest.raises(ValueError, match="seems to have counts"):
         vote_on(counts)
+    # Most of these cells are 0, so the columns agree as voters would.
+    rare = pd.DataFrame(random.multinomial(10, [0.6, 0.3] + [0.02] * 5, 200))
+    rare.columns = ["calm", "happy", "sad", "angry", "afraid", "bored", "proud"]
+    with pytest.raises(ValueError, match="seems to have counts") as stop:
+        vote_on(rare)
+    assert "7 models" not in str(stop.value)
     counts.loc[7, "cat"] += 1
     counts["image"] = [f"{row}.png" if row % 15 else None for row in range(40)]
     offer, _ = offered_for(
