@@ -1,4 +1,4 @@
-"""A stop, or for one voter a warning, says if the replies of one class have no vote, while those of another have."""
+"""It is a doubt if the replies of one class have no vote, while those of another have."""
 
 import pytest
 

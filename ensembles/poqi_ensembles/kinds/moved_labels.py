@@ -3,6 +3,7 @@
 from collections.abc import Iterator
 
 import numpy as np
+from numpy.typing import NDArray
 
 from poqi_ensembles.formats.coded import Indices
 from poqi_ensembles.formats.table import Rows
@@ -12,7 +13,6 @@ from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_ensembles.reading.answers import most
 from poqi_ensembles.reading.doubts import Doubt, about_order
 from poqi_ensembles.reading.label_match import LabelSource, MatchedBy
-from poqi_runner.arrays import AnyArray
 from poqi_runner.errors import setting
 from poqi_runner.votes import SparseVotes
 
@@ -58,7 +58,7 @@ def doubts_about_moved_rows(reading: LoadedAnswers) -> Iterator[Doubt]:
             return
 
 
-def _some_answers(reading: LoadedAnswers) -> tuple[Indices, Indices, AnyArray]:
+def _some_answers(reading: LoadedAnswers) -> tuple[Indices, Indices, NDArray[np.number]]:
     """Return the model, the sample and a row of values for answers from all over the data."""
     votes = reading.numbers if isinstance(reading, LoadedNumbers) else reading.answers.votes
     cells = len(votes.label) if isinstance(votes, SparseVotes) else votes.size

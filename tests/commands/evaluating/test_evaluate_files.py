@@ -233,7 +233,8 @@ def test_a_report_says_what_the_columns_were_taken_for(
     assert main(["evaluate", "--outputs", str(tmp_path)]) == 0
     printed = " ".join(capsys.readouterr().out.split())
     assert "classes: ship, cat, dog; names of the samples: ImageId; not used: predict;" in printed
-    assert main(["evaluate", "--outputs", str(tmp_path), "--usecols", "ship,cat", "--json"]) == 0
+    two = ["--usecols", "ship,cat", "--kind", "probabilities"]
+    assert main(["evaluate", "--outputs", str(tmp_path), *two, "--json"]) == 0
     columns = json.loads(capsys.readouterr().out)["columns"]
     assert [name for name, role in columns.items() if role == "class"] == ["ship", "cat"]
 

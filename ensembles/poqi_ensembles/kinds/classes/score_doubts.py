@@ -11,7 +11,6 @@ from poqi_ensembles.kinds.checks import LUCK, chance_of
 from poqi_ensembles.kinds.classes.scores import KINDS_OF_SCORES, ScoreKind
 from poqi_ensembles.kinds.encoding import Encoding
 from poqi_ensembles.kinds.outputs import LoadedAnswers
-from poqi_ensembles.reading.answers import most
 from poqi_ensembles.reading.doubts import Doubt, topic_for
 from poqi_runner.errors import setting
 from poqi_runner.voting.tally import drawn_samples, part_of
@@ -30,7 +29,10 @@ def doubts_about_sums(
         if (kind := kinds.get(model.name)) and kind.doubt
     }
     tolerated = most_faults(len(job.models)) if faults is None else faults
-    is_open = len(unsure) > tolerated and not job.kind and not _are_confirmed([*unsure], reading)
+    is_open = len(unsure) > tolerated and not job.kind
+    if is_open:  # Liars and weak models are no reason to doubt what the others confirm.
+        left = len(unsure) - _count_confirmed([*unsure], reading)
+        is_open = left > tolerated and 2 * left >= len(unsure)
     groups: dict[tuple[ScoreKind, str], list[str]] = {}
     for model, kind in unsure.values():
         other = "votes" if model.array.dtype.kind in "iu" else "multilabel"
@@ -48,15 +50,15 @@ def doubts_about_sums(
             yield f"{', '.join(titles)}: {kind.doubt}; they are read as {kind.name}; {each}"
 
 
-def _are_confirmed(models: list[int], reading: LoadedAnswers) -> bool:
-    """Return whether the true labels show that most of these models are read rightly."""
+def _count_confirmed(models: list[int], reading: LoadedAnswers) -> int:
+    """Return for how many of these models the true labels show that they are read rightly."""
     if reading.truth is None:
-        return False
+        return 0
     samples = drawn_samples(reading.answers.votes, _MOST_VOTES)
     votes = part_of(reading.answers.votes, samples)
     true = reading.truth.values.ravel()[samples][votes.sample]
     counted = ((votes.model == model) & (true >= 0) for model in models)
-    return most(_is_right(votes.label[own], true[own], reading.classes) for own in counted)
+    return sum(_is_right(votes.label[own], true[own], reading.classes) for own in counted)
 
 
 def _is_right(given: Indices, true: Indices, classes: int) -> bool:
