@@ -3,7 +3,6 @@
 from collections.abc import Iterator
 
 import numpy as np
-from numpy.typing import NDArray
 
 from poqi_ensembles.formats.coded import Indices
 from poqi_ensembles.formats.table import Rows
@@ -58,7 +57,7 @@ def doubts_about_moved_rows(reading: LoadedAnswers) -> Iterator[Doubt]:
             return
 
 
-def _some_answers(reading: LoadedAnswers) -> tuple[Indices, Indices, NDArray[np.number]]:
+def _some_answers(reading: LoadedAnswers) -> tuple[Indices, Indices, Rows]:
     """Return the model, the sample and a row of values for answers from all over the data."""
     votes = reading.numbers if isinstance(reading, LoadedNumbers) else reading.answers.votes
     cells = len(votes.label) if isinstance(votes, SparseVotes) else votes.size
@@ -66,9 +65,9 @@ def _some_answers(reading: LoadedAnswers) -> tuple[Indices, Indices, NDArray[np.
     drawn = np.random.default_rng(0).choice(reading.samples, min(count, reading.samples), False)
     if isinstance(votes, SparseVotes):
         kept = np.isin(votes.sample, drawn)
-        return votes.model[kept], votes.sample[kept], votes.label[kept, np.newaxis]
+        return votes.model[kept], votes.sample[kept], votes.label[kept, np.newaxis].astype(float)
     model, sample = np.repeat(np.arange(len(votes)), len(drawn)), np.tile(drawn, len(votes))
-    return model, sample, votes[model, sample].reshape(len(model), -1)
+    return model, sample, votes[model, sample].reshape(len(model), -1).astype(float)
 
 
 def _is_clear_lead(leads: Rows, model: Indices, sample: Indices) -> bool:

@@ -7,7 +7,7 @@ import pandas as pd
 import pytest
 
 from tests.ensembles.helpers.label_layouts import MODELS
-from tests.ensembles.helpers.read_files import offered_for, vote_and_warnings, vote_on
+from tests.ensembles.helpers.read_files import offered_for, vote_on
 from tests.selection import as_slow
 
 ROWS = np.arange(60)
@@ -83,9 +83,9 @@ def records_with(cells_of):
 @pytest.mark.slow
 def test_a_field_of_records_that_is_random_is_not_offered_as_votes():
     records = records_with(lambda model: np.random.default_rng(model).integers(5, size=len(ROWS)))
-    vote, warnings = vote_and_warnings(records)
-    assert [*vote.classes] == ["index", "prob"]
-    assert "they are read as logits" in " ".join(warnings)
+    with pytest.raises(ValueError, match="do not sum up to 1") as stop:
+        vote_on(records)
+    assert "{sample}/index" not in str(stop.value)
 
 
 @pytest.mark.slow
