@@ -131,7 +131,7 @@ def test_weights_without_steps_get_no_image(kind: str) -> None:
 def test_guessed_answers_of_an_earlier_release_are_not_used(capsys) -> None:
     np.save("images.npy", IMAGES)
     command = ["evaluate", "--inputs=images.npy", f"--model=m={unprepared('module')}"]
-    assert main([*command, "--prepare", "scale=255"]) == 0
+    assert main([*command, "--kind=logits", "--prepare", "scale=255"]) == 0
     arrays = {**np.load(file := "poqi-outputs/m.npz")}
     note = json.loads(str(arrays["note"]))
     del note["model"]["prepare"]

@@ -87,6 +87,9 @@ class StandInModule:
     def to(self, device):
         return self
 
+    def modules(self):
+        return [self]
+
 
 def load_stand_in(network, address, options, usual=None):
     """Load a network as far as that needs no torch."""
