@@ -28,7 +28,7 @@ from poqi_ensembles.kinds.checks import SIGNIFICANT, kappa
 from poqi_ensembles.kinds.outputs import LoadedAnswers
 from poqi_ensembles.kinds.texts.statements import read_text
 from poqi_ensembles.reading.answers import ModelAnswers, most
-from poqi_ensembles.reading.doubts import Doubt, Rival
+from poqi_ensembles.reading.doubts import Doubt, Rival, topic_for
 from poqi_ensembles.reading.names import (
     are_called_voters,
     called_true,
@@ -203,7 +203,10 @@ def ranked_models(found: Found, reading: LoadedAnswers) -> Doubt | None:
     if not ranks.lower:
         return None
     if len({*paths.values()}) < len(found.models):
-        return Doubt(f"{_describe_ranks(ranks)}; if so, leave them out")
+        doubt = f"{_describe_ranks(ranks)}; if so, leave them out"
+        if found.is_guess:
+            return Doubt(doubt)
+        return Doubt(f"{doubt}, or else rename them", topic=topic_for(len(ranks.lower), len(names)))
     places = (found.files.place_of(paths[name]) for name in ranks.lower if name in paths)
     return Doubt(_describe_ranks(ranks), [without(found, *places)])
 

@@ -60,7 +60,8 @@ def test_choices_that_are_only_numbered_do_not_vote_unasked(pattern, tmp_path):
 def test_choices_in_files_or_lists_of_their_own_are_named(tmp_path):
     columns, _ = draw_choices(1, "{0}_top{1}", fewest=5)
     columns = {name: cells[:5].tolist() for name, cells in columns.items()}
-    assert "further choices" in " ".join(vote_and_warnings(columns)[1])
+    with pytest.raises(ValueError, match="further choices"):
+        vote_on(columns)
     for name, cells in columns.items():
         save({"pred": cells}, tmp_path / f"{name}.csv")
     schema = offered_for(tmp_path, "further choices")[0]

@@ -47,6 +47,7 @@ WITH_EXAMPLES = {
     "a guessed file of labels": "has only labels, which are used as the true labels",
     # Only beside agree, which outvotes the voter.  All else stops.
     "one voter's spelling": "count as different answers|which does not count as",
+    "one voter's second choice": "may be second or further choices",
     "one voter's lost class": "which tilts the vote|lack the part that is extracted",
     "one voter's true labels": "has other true labels than most files",
 }

@@ -189,6 +189,11 @@ EXAMPLES = {
         saved(*frames(), checked={"label": TRUE}), truth=...
     ),
     "one voter's spelling": lambda: beside(np.where(TRUE == "cat", "cat.", TRUE), truth=None),
+    "one voter's second choice": lambda: Example(
+        named(*SAID, PETS[(VOTES[3] + 1) % 3], names=[*"abc", "d_top1", "d_top2"]),
+        [*SAID, PETS[(VOTES[3] + 1) % 3]],
+        truth=None,
+    ),
     "one voter's lost class": lambda: beside(
         np.where(TRUE == "cat", "cat: 0", TRUE),
         np.where(TRUE == "cat", None, TRUE),
