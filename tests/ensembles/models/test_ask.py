@@ -456,5 +456,5 @@ def test_a_page_shows_no_inputs_that_were_not_answered() -> None:
     for texts, is_shown in (["apple", "pear"], True), (["melon", "plum"], False):
         Path("in.txt").write_text("\n".join(texts))
         command = f"evaluate --outputs poqi-outputs --inputs in.txt --html {is_shown}.html"
-        assert main(command.split()) == 0
+        assert main([*command.split(), "--kind", "logits"]) == 0
         assert (texts[0] in Path(f"{is_shown}.html").read_text()) == is_shown
