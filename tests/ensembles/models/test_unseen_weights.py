@@ -3,6 +3,7 @@
 import json
 import os
 import random
+import subprocess
 import sys
 from pathlib import Path
 
@@ -204,3 +205,21 @@ def test_weights_below_an_ignored_folder_do_not_count() -> None:
     assert digests() == before
     Path("best.pt").touch()
     assert digests() != before
+
+
+@pytest.mark.slow  # Starts Python.
+def test_the_watch_is_silent_while_python_exits() -> None:
+    script = """
+import os, sys
+from poqi_ensembles.models.cache import reads
+
+class Late:
+    def __del__(self, audit=sys.audit):
+        audit("open", "late.txt", "r", 0)
+
+with reads.Reads().watching():
+    os.late = reads, Late()  # Python clears the modules in the reverse order of their import.
+    sys.kept = os
+"""
+    ended = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True)
+    assert (ended.returncode, ended.stderr) == (0, "")

@@ -423,7 +423,7 @@ def _watched[**P, R](send: Callable[Concatenate[socket.socket, P], R]) -> object
 
 def _note_event(event: str, arguments: tuple[object, ...]) -> None:
     """Note a file or a connection that Python opens, a folder that it lists, or a program."""
-    if not _is_watched():
+    if not _watchers or not _is_watched():  # While Python exits, the function can be gone.
         return
     files: Iterable[object] = ()
     if event in ("open", "sqlite3.connect"):
