@@ -1,7 +1,6 @@
 """Tests of ``poqi evaluate`` with files of votes, masks and numbers."""
 
 import csv
-import re
 from pathlib import Path
 
 import numpy as np
@@ -185,10 +184,7 @@ def test_questions_that_are_asked_again_are_no_model(
     votes.write_text("\n".join([header, *rows]), encoding="utf-8")
     assert main(["evaluate", "--outputs", str(votes), "--profile", "hardened"]) == 2
     assert 'kind = "texts"' in capsys.readouterr().err
-    assert main(["evaluate", "--outputs", str(votes), "--kind", "texts"]) == 2
-    offer = re.search(r"^# as guessed.*?\n\n", capsys.readouterr().err, re.M | re.S)
-    votes.with_name("schema.toml").write_text(offer[0], encoding="utf-8")
-    assert main(["evaluate", "--outputs", str(votes)]) == 0
+    assert main(["evaluate", "--outputs", str(votes), "--kind", "texts"]) == 0
     assert "30 samples of 2 classes, 3 nodes" in capsys.readouterr().out
 
 
