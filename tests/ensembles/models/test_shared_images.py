@@ -18,6 +18,7 @@ from poqi.main import main
 from poqi_ensembles.models.asking import groups, supply
 from poqi_ensembles.models.images.preparation import Preparation
 from poqi_ensembles.models.inputs import input_set
+from poqi_ensembles.models.networks import stacking
 from poqi_ensembles.models.networks.hub import PictureEncoder
 
 pytestmark = [pytest.mark.torch, pytest.mark.usefixtures("own_folder")]
@@ -177,6 +178,42 @@ def test_a_network_that_changes_its_input_or_takes_grey_harms_no_other(counts):
     asked = ask({"grey": grey, **networks})
     assert (counts(), asked.unanswered["grey"]) == ((COUNT, 2 * COUNT), 0)
     assert_as_loop(networks)
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        lambda batch: batch.data.zero_(),
+        lambda batch: batch[:, 0].sub_(1),
+        lambda batch: batch.numpy().fill(3),
+    ],
+    ids=["data", "view", "numpy"],
+)
+@pytest.mark.parametrize("side", [8, 112])
+def test_networks_share_a_batch_until_one_writes_to_it(change, side, monkeypatch):
+    copies, copy = [], stacking._copy
+    monkeypatch.setattr(stacking, "_copy", lambda parts: copies.append(1) or copy(parts))
+    images = np.random.default_rng(2).integers(0, 256, (8, side, side, 3), np.uint8)
+    networks = {name: torch.nn.Flatten() for name in "abc"}
+    networks["b"].register_forward_pre_hook(lambda _, given: (change(given[0]), None)[1])
+    networks = {name: torch.nn.Sequential(one, Ends()) for name, one in networks.items()}
+    ask(networks, images, prepare={"mean": 0, "std": 1}, batch_size=4)
+    wanted = Ends()(torch.stack([*map(torchvision.transforms.ToTensor(), images)]).flatten(1))
+    assert [np.array_equal(scores_of(name), wanted) for name in "abc"] == [True, False, True]
+    assert len(copies) == 2
+
+
+class Ends(torch.nn.Module):
+    def forward(self, rows):
+        return rows[:, [0, 1, -1]]
+
+
+def test_a_batch_is_freed_with_its_first_tensor():
+    parts = [torch.ones(2), torch.ones(2)]
+    stacking.stack(parts)
+    last = weakref.ref(parts.pop())
+    parts.clear()
+    assert last() is None
 
 
 def test_a_broken_image_and_a_failing_network_cost_only_their_own_votes(counts):

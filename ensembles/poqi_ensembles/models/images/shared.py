@@ -53,7 +53,8 @@ class SharedImage:
     def get_tensor(self, steps: ImageSteps) -> torch.Tensor:
         """Return the same as a tensor of torch, which must have been imported."""
         if (tensor := self._tensors.get(steps.key)) is None:
-            tensor = cast("torch.Tensor", sys.modules["torch"].as_tensor(self.get(steps)))
+            # The object is new even if the steps return an old one, so it ends with this image.
+            tensor = cast("torch.Tensor", sys.modules["torch"].as_tensor(self.get(steps)).detach())
             self._tensors[steps.key] = tensor
         return tensor
 

@@ -36,6 +36,7 @@ from poqi_ensembles.models.names import ModelAddress
 from poqi_ensembles.models.networks.checkpoints import Weights, without_wrappers
 from poqi_ensembles.models.networks.forward import ForwardSignature
 from poqi_ensembles.models.networks.prefixes import TrainedNetwork, load_checkpoint
+from poqi_ensembles.models.networks.stacking import stack
 from poqi_ensembles.models.options import check_taken
 from poqi_ensembles.models.tabular.rows import TableRow
 from poqi_runner.arrays import AnyArray
@@ -44,12 +45,6 @@ from poqi_runner.errors import setting
 if TYPE_CHECKING:
     import torch
     from torch.nn import Module
-
-_ALIGNMENT = 64
-"""Bytes to which torch aligns a tensor; the rounding of its results can depend on that."""
-
-_LARGE = 1 << 15
-"""Number of values from which torch copies a tensor with several threads."""
 
 _loaded: WeakSet[Module] = WeakSet()
 """The layers of all networks that PoQI has loaded, whose weights may still be in use."""
@@ -211,6 +206,8 @@ def model_of_network(
         if isinstance(image := as_shared(value), SharedImage):
             return image.get_tensor(colours.use_steps(image.kind))
         images.done.add("inputs: as they are")
+        if isinstance(value, torch.Tensor):
+            return value.detach()  # A new object is in no earlier batch; see stack.
         array = _numbers_in(value)
         return value if array is None else torch.tensor(array)
 
@@ -371,7 +368,7 @@ def _by_shape(
         batches.setdefault(tensor.shape, []).append(position)
     answers: dict[int, object] = {}
     for positions in batches.values():
-        batch = _stacked([tensors[position] for position in positions])
+        batch = stack([tensors[position] for position in positions])
         said = run(batch.to(device, dtype if batch.is_floating_point() else None))
         rows = np.asarray(without_tensors(said))
         # squeeze() drops the axis of the batch.
@@ -383,24 +380,6 @@ def _by_shape(
             return rows
         answers.update(zip(positions, rows, strict=True))
     return np.array([answers[position] for position in range(len(tensors))])
-
-
-def _stacked(tensors: list[torch.Tensor]) -> torch.Tensor:
-    """Copy tensors into a batch, so that a network that changes its input harms no other."""
-    import torch
-
-    first = tensors[0]
-    if first.numel() < _LARGE or not all(
-        one.dtype == torch.float32 and one.is_cpu and not one.requires_grad for one in tensors
-    ):
-        return torch.stack(tensors)
-    # For each tensor, torch would wait for its threads, whose cores are busy with the next images.
-    # Besides, NumPy asks for huge pages, which makes the copy three times as quick.
-    size = first.nbytes * len(tensors)
-    memory = np.empty(size + _ALIGNMENT, np.uint8)
-    start = -memory.ctypes.data % _ALIGNMENT
-    batch = memory[start : start + size].view(np.float32).reshape(len(tensors), *first.shape)
-    return torch.from_numpy(np.stack([one.numpy() for one in tensors], out=batch))
 
 
 def _numbers_in(value: object) -> AnyArray | None:
