@@ -45,7 +45,7 @@ def test_errors_suggest_only_options_that_exist(capsys, tmp_path, monkeypatch) -
     [
         "evaluate --profile paper",
         "experiment --methods paper --liars 0 --workers 1",
-        "paper tables --seeds 1 --workers 1",
+        "paper tables --profile experiments --seeds 1 --workers 1",
     ],
 )
 def test_the_warning_about_missing_votes_fits_its_command(
