@@ -1,11 +1,14 @@
 """Each draw and each size gives what an experiment of its own gives, and the result names it."""
 
 import json
+from itertools import count
 
 import numpy as np
 import pytest
 
 import poqi
+from poqi.certifying import certification
+from poqi.certifying.work_limits import TooMuchWorkError
 from poqi.main import main
 
 pytestmark = pytest.mark.slow  # Runs experiments.
@@ -143,3 +146,17 @@ def test_what_does_not_fit_is_refused_before_any_run(options, error, experiment,
 
 def test_a_pattern_may_follow_a_model_that_it_covers(experiment):
     assert experiment(nodes=["node 2", "*"]).nodes == ("node 2", "node 0", "node 1", "node 3")
+
+
+def test_a_mean_of_certificates_needs_that_of_each_draw(drawn, experiment, monkeypatch):
+    counter = count()
+
+    def only_once(*_):
+        if next(counter):
+            raise TooMuchWorkError("it is long")
+
+    monkeypatch.setattr(certification, "check_search", only_once)
+    design = {"methods": ["paper", "majority"], "attacks": "colluding", "seeds": 2}
+    found = experiment(*drawn(samples=4), **design, vary="liars")
+    assert [row.certified is None for row in found.rows] == [True, False]
+    assert any("Seed 1" in note and "it is long" in note for note in found.notes)

@@ -13,6 +13,8 @@ import poqi
 from poqi.main import main
 from poqi_ensembles import load
 from poqi_ensembles.guessing import offers
+from poqi_ensembles.reading.request import ReadRequest
+from poqi_ensembles.reading.schema import schemas_of
 from tests.ensembles.helpers.read_files import (
     doubt_about,
     offered_for,
@@ -135,6 +137,15 @@ def test_a_small_crowd_gets_its_offer():
     )
     vote = vote_on(table, schema=offered_for(table)[0])
     assert (len(vote.nodes), len(vote.answers)) == (5, ROWS)
+
+
+def test_more_voters_than_samples_with_gaps_are_no_small_crowd():
+    rows = [(f"q{(k + step) % 4}", f"w{k}", "ab"[k % 2]) for k in range(5) for step in (0, 1)]
+    table = pd.DataFrame(rows, columns=["thing", "who", "said"])
+    schemas = schemas_of({"sample": "thing", "model": "who", "answer": "said"})
+    reading = load.read(table, ReadRequest(schemas=schemas))
+    with pytest.raises(ValueError, match="2 of 4 samples"):
+        offers.tried(lambda *_: reading, (), (), ())
 
 
 def test_iterators_get_the_offers_of_lists():

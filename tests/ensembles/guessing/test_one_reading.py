@@ -91,6 +91,14 @@ def test_one_judge_among_steady_ones_is_outvoted(others, is_long, tmp_path: Path
 
 
 @pytest.mark.slow
+def test_f_judges_who_dissent_together_stop_no_vote(tmp_path: Path) -> None:
+    steady = {name: ["safe"] * 60 for name in ("ann", "bob", "dan", "joe", "kim")}
+    liars = {"eve": ["unsafe", "safe"] * 30, "sue": ["unsafe", "safe"] * 29 + ["safe"] * 2}
+    pd.DataFrame(TEXTS | steady | liars).to_csv(tmp_path / "a.csv", index=False)
+    assert vote_on(tmp_path / "a.csv").answers.tolist() == ["safe"] * 60
+
+
+@pytest.mark.slow
 def test_steady_voters_are_doubted_beside_fields_that_can_be_the_answers(tmp_path: Path) -> None:
     counters = {name: [0] * 60 for name in ("skipped", "errors", "retries")}
     rare = {"pred_a": [1, 0, 0, 0, 0] * 12, "pred_b": [1, 0, 0, 0, 0] * 11 + [0] * 5}

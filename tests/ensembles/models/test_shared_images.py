@@ -136,6 +136,16 @@ def test_each_set_of_steps_prepares_an_image_once_for_torch_and_onnx(counts):
         np.testing.assert_array_equal(scores_of("n2"), by_loop(networks[third], 7, resize=9))
 
 
+def test_onnx_gets_a_row_that_a_transform_has_made_as_it_is():
+    onnx = pytest.importorskip("onnx")
+    graph = "net (float[N, 2, 3] x) => (float[N, M] y) { y = Flatten(x) }"
+    head = '<ir_version: 8, opset_import: ["" : 17]> '
+    onnx.save(onnx.parser.parse_model(head + graph), "echo.onnx")
+    images = np.random.default_rng(3).integers(0, 256, (5, 2, 2, 3), np.uint8)
+    ask(["echo.onnx"], images, prepare=lambda picture: np.asarray(picture, np.float32)[0])
+    np.testing.assert_array_equal(scores_of("echo"), images[:, 0].reshape(5, 6))
+
+
 def test_a_function_between_networks_does_not_part_them_nor_change_the_order(counts):
     models = {"a": network(), "f": lambda images: [0] * len(images), "b": network()}
     with pytest.warns(UserWarning, match="f does not use prepare"):
