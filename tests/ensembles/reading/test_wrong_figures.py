@@ -219,3 +219,12 @@ def test_a_file_in_another_order_stops_an_evaluation_by_its_true_labels():
     save_each(lambda model: {"pred": votes[model][order[model]], "y": true[order[model]]})
     assert "m0.csv has other true labels" in stop_of("runs", answer="pred", truth="y")
     assert not doubt_about("runs", answer="pred", truth="y")
+
+
+def test_a_handful_of_true_labels_confirms_scores_without_a_sum_if_all_fit():
+    scores = dict.fromkeys("abc", np.array([[3.0, 1.5], [0.5, 2.0], [4.0, 0.5], [1.5, 2.5]]))
+    with pytest.warns(UserWarning, match="read as logits|same outputs"):
+        vote = poqi.evaluate(scores, [0, 1, 0, 1], profile="hardened").vote
+    assert vote.answers.tolist() == [0, 1, 0, 1]
+    with pytest.raises(ValueError, match="do not sum up to 1"):
+        poqi.evaluate(scores, [0, 1, 1, 1], profile="hardened")

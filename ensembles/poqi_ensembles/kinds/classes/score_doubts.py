@@ -62,6 +62,9 @@ def _count_confirmed(models: list[int], reading: LoadedAnswers) -> int:
 
 
 def _is_right(given: Indices, true: Indices, classes: int) -> bool:
+    # A first trial on a handful of samples cannot beat chance by much, however right it is.
+    if np.array_equal(given, true) and len(np.unique(true)) > 1:
+        return True
     expected, deviation = chance_of(given, true, classes)
     lead = np.count_nonzero(given == true) - expected
     # A further column, such as the model's decision, can win in most rows and still beat chance.
