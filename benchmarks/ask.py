@@ -216,7 +216,7 @@ def main() -> None:
     parts = ("instant", "real", "other")
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("folder", nargs="?", type=Path)
-    parser.add_argument("--samples", type=int, default=500, help="the number of photos")
+    parser.add_argument("--samples", type=int, default=1000, help="the number of photos")
     parser.add_argument("--only", nargs="+", choices=parts, default=parts)
     parser.add_argument("--rounds", type=int, default=3)
     arguments = parser.parse_args()
