@@ -111,11 +111,6 @@ def _count_answers(reading: LoadedAnswers) -> list[int]:
     return [*map(int, is_given.any(axis=(*range(2, is_given.ndim),)).sum(axis=1))]
 
 
-def size_of(reading: LoadedAnswers) -> str:
-    """Say how many models and samples an offer has."""
-    return f"{counted(len(reading.sources), 'model')}, {counted(reading.samples, 'sample')}"
-
-
 def offers_for(
     question: QuestionError, read: Reader, paths: Sequence[Path] = (), *, has_offer: bool = False
 ) -> Offers:
@@ -162,7 +157,8 @@ def offers_for(
             if is_guess or not passed:  # Its cause can name the option that it lacks.
                 remarks.append(f"Tried in vain, {rival.caption}: {str(error).splitlines()[0]}")
             continue
-        passed[f"{rival.caption}: {size_of(reading)}"] = draft.schemas
+        size = f"{counted(len(reading.sources), 'model')}, {counted(reading.samples, 'sample')}"
+        passed[f"{rival.caption}: {size}"] = draft.schemas
         flaws[draft.schemas] = *_list_flaws(found, draft, request), bool(doubt)
     if untried:
         remarks.append(f"Not tried, as the tables are large: {'; '.join(untried)}.")
